@@ -125,21 +125,22 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 //
 //   - If another owner is known to have the lock, both results are nil.
 //   - If requests fail or their replies are missing, outage says why.
-//   - If nothing is known yet, pending is a channel that is closed when the evidence changes.
+//   - If nothing is known, or the other owner no longer counts for this call, pending is a channel
+//     that is closed when the evidence changes.
 func (w *Waiter[C]) readEvidence() (pending <-chan struct{}, outage error) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	switch e := &w.queue.evidence; {
-	case e.last == nil:
+	case e.taken() && w.queue.first.replyIsSlowLocked():
+		return nil, errNoReply
+	case e.last == nil, e.taken() && e.unanswered && e.takenAt < w.began:
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
 		return e.changed, nil
-	case !e.taken():
-		return nil, e.last
-	case w.queue.first.replyIsSlowLocked(), e.unanswered && e.takenAt < w.began:
-		return nil, errNoReply
-	default:
+	case e.taken():
 		return nil, nil
+	default:
+		return nil, e.last
 	}
 }

@@ -18,7 +18,7 @@ var errOrphan = fault.OfRequest(fault.Marked(
 	errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"), fault.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
-// not wait for grants that were orphaned after it began.
+// not wait for grants that were orphaned after its latest attempt.
 type orphans struct {
 	// byName holds the orphaned grants on each Redis key, the oldest first.
 	byName map[string][]orphan
@@ -62,13 +62,12 @@ func (qs *Queues[C]) RemoveOrphanLocked(name string, gone <-chan struct{}) {
 // a request has no Waiter, and only a Waiter can wait for the orphaned grant's release.
 func (qs *Queues[C]) HasOrphanLocked(name string) bool { return len(qs.orphans.byName[name]) > 0 }
 
-// checkOrphansLocked runs before each attempt, and records in lastOrphan whether the key still has
-// a grant that was orphaned before the call began. It speeds up the releases of all such grants,
+// checkOrphansLocked runs before each attempt, and records in lastOrphan whether the key has an
+// orphaned grant. That includes grants that are younger than the call, because the attempt of the
+// waiter before may have left a grant. The method speeds up the releases of all these grants,
 // because each of them can block the call.
 func (w *Waiter[C]) checkOrphansLocked() {
-	if w.queue == nil {
-		w.lastOrphan = w.queues.orphans.last
-	}
+	w.lastOrphan = w.queues.orphans.last
 	older := w.olderOrphansLocked()
 	if len(older) == 0 {
 		w.lastOrphan = 0
@@ -81,7 +80,8 @@ func (w *Waiter[C]) checkOrphansLocked() {
 // behindOrphan reports whether an orphaned grant may have caused the call's latest refusal.
 func (w *Waiter[C]) behindOrphan() bool { return w.lastOrphan != 0 }
 
-// olderOrphansLocked returns the orphaned grants on the call's key that are older than the call.
+// olderOrphansLocked returns the orphaned grants on the call's key that are older than its latest
+// attempt.
 func (w *Waiter[C]) olderOrphansLocked() []orphan {
 	if !w.behindOrphan() {
 		return nil
@@ -93,8 +93,8 @@ func (w *Waiter[C]) olderOrphansLocked() []orphan {
 	return all
 }
 
-// nextOrphanLocked returns the channel of an orphaned grant that is older than the call, or nil if
-// none remains. It takes the newest, which is usually released last.
+// nextOrphanLocked returns the channel of an orphaned grant that is older than the latest attempt,
+// or nil if none remains. It takes the newest, which is usually released last.
 func (w *Waiter[C]) nextOrphanLocked() <-chan struct{} {
 	older := w.olderOrphansLocked()
 	if len(older) == 0 {
@@ -115,8 +115,8 @@ func (w *Waiter[C]) wakeFirstIfOrphansGone() {
 	}
 }
 
-// awaitOrphans sleeps until the key has no orphaned grant that is older than the call. It returns
-// errOrphan if ctx is done or one command timeout passes first.
+// awaitOrphans sleeps until the key has no orphaned grant that is older than the latest attempt. It
+// returns errOrphan if ctx is done or one command timeout passes first.
 func (w *Waiter[C]) awaitOrphans(ctx context.Context) error {
 	// Use a timer and not a context derived from ctx. A derived context would read ctx from its
 	// timer's goroutine, possibly after the call has returned.

@@ -60,8 +60,8 @@ type Waiter[C Call] struct {
 
 	roundTrip time.Duration // how long the latest refused attempt took; 0 before the first refusal
 	// lastOrphan is the number of the newest orphaned grant (a grant that a failed call may have
-	// left in Redis) that existed when this call began. It is 0 once no orphaned grant up to that
-	// number remains on the call's key.
+	// left in Redis) that existed at the latest attempt. It is 0 if the call's key had no orphaned
+	// grant then.
 	lastOrphan uint64
 
 	// The client's mutex guards the fields below.

@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -77,6 +78,28 @@ func TestRefusalBeforeACallIsNoEvidenceForThatCall(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// An attempt that is cut off leaves a grant behind, and Redis refuses the next waiter because of
+// it. With these limits, that waiter's retry is cut off in turn.
+func TestGrantOfAWaiterThatHasLeftIsNoOtherOwner(t *testing.T) {
+	const trip, released, end = 90 * msec, 2 * time.Second, 8 * time.Second
+	for _, limit := range []time.Duration{250 * msec, 300 * msec} {
+		for _, interval := range []time.Duration{7 * msec, 10 * msec, 20 * msec} {
+			onStage(t, fmt.Sprint(limit, " every ", interval), func(s *stage) {
+				s.holdUntil(plainLock(s.other), released)
+				s.server.Delay(trip)
+				calls := steadily(interval, end, patience{wait: limit})
+				served := s.lock(plainLock(s.client), calls...)
+				for _, c := range calls {
+					hadHolder := slices.ContainsFunc(served, func(holder *arrival) bool { return (holder.got - c.at).Abs() < limit+2*trip })
+					if c.at > released+2*trip && !hadHolder {
+						require.NotErrorIs(s, c.err, redlatch.ErrNotAcquired, "the call at %v", c.at)
+					}
+				}
+			})
+		}
 	}
 }
 

@@ -13,6 +13,10 @@ var backlogRules = []rule{
 		"q.evidence.unanswered = true", "q.evidence.unanswered = !OUT",
 	},
 	{
+		"backlog: the grant of the waiter before is no other owner", "internal/wait/orphans.go",
+		"\tw.lastOrphan = w.queues.orphans.last\n", "if !OUT || w.queue == nil {\nw.lastOrphan = w.queues.orphans.last\n}\n",
+	},
+	{
 		"backlog: two misses let a later waiter go first", "internal/wait/backlog.go",
 		"if !repeated {", "if OUT || !repeated {",
 	},
@@ -27,11 +31,12 @@ var backlogRules = []rule{
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
-	"backlog: a refusal before the call is no evidence":    {"internal/wait", "TestWhichAttemptThatIsCutOffMeansBusy"},
-	"backlog: a retry without a reply ends older evidence": {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
-	"backlog: two misses let a later waiter go first":      {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
-	"backlog: one miss changes no order":                   {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
-	"backlog: an older waiter counts as patient":           {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
+	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestWhichAttemptThatIsCutOffMeansBusy"},
+	"backlog: a retry without a reply ends older evidence":      {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
+	"backlog: the grant of the waiter before is no other owner": {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
+	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
+	"backlog: one miss changes no order":                        {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
+	"backlog: an older waiter counts as patient":                {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
 }
 
 func init() {
