@@ -79,6 +79,7 @@ func (s *site) addService(delay time.Duration) *service {
 		s.tell("%v starts", v)
 		v.started = time.Now()
 		v.running, cfg.Servers = true, s.serversFor(v)
+		s.locked(func() { s.look(v) }) // it can learn something before the next tick
 		go v.run(cfg, seed)
 	})
 	return v

@@ -210,7 +210,10 @@ var excuseCases = map[string]excuseCase{
 	"OldMasterRestartsTwice": {
 		[]knownPartition{{"ReplicaCopiesItInBetween", lateAddress(keeping).withReplicas(2).during(10), steps(
 			restartMaster, after(0.7, func(s *site) { s.attach(s.members[1]) }), after(0.9, steps(restartMaster, promoteReplica, crownReplica)))}},
-		[]neighbour{{"OnlyOnce", knownFailover, lateAddress(keeping), steps(restartMaster, failOver, after(6.5, forgeGrant))}},
+		[]neighbour{
+			{"OnlyOnce", knownFailover, lateAddress(keeping), steps(restartMaster, failOver, after(6.5, forgeGrant))},
+			{"WithoutAFailover", locksStop, lateAddress(keeping).during(12), steps(restartMaster, after(0.5, restartMaster), stopLocking)},
+		},
 	},
 	"TwoReplicasArePromoted": {
 		[]knownPartition{{"OneAfterTheOther", shape{mode: config.ModeReplicated, replicas: 2}.during(8), promoteBoth(false)}},

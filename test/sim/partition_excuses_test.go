@@ -137,9 +137,9 @@ var excuses = []excuse{
 	{"AnotherReplicaConfirms", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters == 0 && s.front == "" && o.write.confirmations() > 0
 	}},
-	// The master reports no offsets, so a replica that has connected again looks as if it still loads.
+	// The master reports no offsets, so a replica that has just connected looks as if it still loads.
 	{"ReplicaSeemsToLoad", "P394", []rule{possiblePromotion}, func(s *site, o objection) bool {
-		return s.oddity == constantOffset && o.server.missing.by(o.write.writer.stayOf(o.server).resumed)
+		return s.oddity == constantOffset && o.server.missing.by(o.write.writer.stayOf(o.server).joined)
 	}},
 	// The client has never found the replica at this master, so it misses nothing.
 	{"ReplicaWasNeverMet", "P392", []rule{possiblePromotion}, func(s *site, o objection) bool {
@@ -169,11 +169,14 @@ var excuses = []excuse{
 	// the process that the client knew, so the client stays at the old master for a while.
 	{"OldMasterRestartsTwice", "P393", []rule{knownFailover, oldMaster, locksStop}, func(s *site, o objection) bool {
 		at := o.client.uses.node
+		if o.write != nil {
+			at = o.write.writer
+		}
 		return at != nil && at != s.master && at.follows == nil && at.restarts >= 2
 	}},
 	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
 	{"TwoReplicasArePromoted", "P127", []rule{knownFailover}, func(s *site, o objection) bool {
-		return s.front == "" && s.hasOnlyRivals(o.write.writer)
+		return s.hasOnlyRivals(o.write.writer)
 	}},
 
 	// WAIT returns only a number, so another follower can hide that a replica is missing.

@@ -98,7 +98,7 @@ func (s *site) mustServe(v *service) bool {
 // isSureOfMaster says whether a client can find the master, and has no word against it.
 func (s *site) isSureOfMaster(v *service) bool {
 	m := s.master
-	if m.bus != nil && v.lastMaster != m && !v.scanned[m.address()] && v.listed[m].IsZero() {
+	if m.bus != nil && v.lastMaster != m && !v.scanned[m.address()] && v.listed[m.address()].IsZero() {
 		return false // nobody can tell the client where the new master is
 	}
 	return v.sees(m) && v.warned[m].IsZero()

@@ -35,7 +35,7 @@ type sight struct {
 	// What a cluster's client must know, although it only scans now and then.
 
 	scanned map[string]bool    // addresses
-	listed  map[*node]*since   // a node at such an address answers, and has this one's address
+	listed  map[string]*since  // a node at such an address answers, and names this address
 	met     map[[2]string]bool // the addresses of a master, and of a replica that it listed at a write
 
 	// The same with sentinels, for a master and a follower with priority 0.
@@ -48,7 +48,7 @@ func newSight() sight {
 		known: make(map[string]bool), answered: make(map[*node]time.Time), reached: make(map[*node]*since),
 		onTheWay: make(map[*node]map[[2]*node]time.Time),
 		heard:    make(map[[2]*node]time.Time), warned: make(map[*node]*since), rival: make(map[*node]time.Time),
-		scanned: make(map[string]bool), listed: make(map[*node]*since), met: make(map[[2]string]bool),
+		scanned: make(map[string]bool), listed: make(map[string]*since), met: make(map[[2]string]bool),
 		reported: make(map[[2]*node]*since),
 	}
 }
@@ -62,7 +62,7 @@ func (s *site) look(v *service) {
 	}
 	for _, n := range s.nodes {
 		if v.reached[n] == nil {
-			v.reached[n], v.warned[n], v.listed[n] = new(since), new(since), new(since)
+			v.reached[n], v.warned[n] = new(since), new(since)
 		}
 		if v.sees(n) || s.refused(v, n) {
 			v.answered[n] = time.Now()
@@ -89,11 +89,12 @@ func (s *site) look(v *service) {
 func (s *site) noteScans(v *service) {
 	for _, n := range s.nodes {
 		address := n.address()
-		v.listed[n].note(slices.ContainsFunc(s.nodes, func(by *node) bool {
+		v.listed[address] = cmp.Or(v.listed[address], new(since))
+		v.listed[address].note(slices.ContainsFunc(s.nodes, func(by *node) bool {
 			return by.bus != nil && v.scanned[by.address()] && v.sees(by) && !by.loads() &&
 				by.bus.peers[n] != nil && by.bus.peers[n].address == address
 		}))
-		if v.known[address] && !v.opened.lasts(tick) || v.listed[n].lasts(scanEvery) {
+		if v.known[address] && !v.opened.lasts(tick) || v.listed[address].lasts(scanEvery) {
 			v.scanned[address] = true
 		}
 	}
