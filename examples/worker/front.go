@@ -50,7 +50,8 @@ func handOver(ctx context.Context, lock *fencedlock.Lock, jobs queue, j job) err
 		return err
 	}
 	if err := jobs.add(ctx, j); err != nil {
-		return errors.Join(err, lock.Release(ctx, j.Ticket)) // or the order stays locked for nobody
+		// Release also after a signal, or the order stays locked for nobody.
+		return errors.Join(err, lock.Release(context.WithoutCancel(ctx), j.Ticket))
 	}
 	return nil
 }

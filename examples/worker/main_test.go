@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
@@ -59,4 +62,51 @@ func TestWorkersStopWaitingAtSIGTERMButFinishTheirWork(t *testing.T) {
 		fixture.IsFree(t, fencedlock.New(client, "lock:order:"+order))
 	}
 	require.Equal(t, "2", server.Do(t, "GET", "lock:shipping").Text())
+}
+
+// queueBehindRelay is a queue whose requests a test can disturb.
+func queueBehindRelay(t *testing.T, server *redistest.Server) (queue, *redistest.Relay) {
+	relay := redistest.NewRelay(t, server)
+	jobs, err := openQueue(relay.URL())
+	require.NoError(t, err)
+	t.Cleanup(jobs.redis.Close)
+	return jobs, relay
+}
+
+func TestWorkerKeepsAJobUntilTheQueueHasItBack(t *testing.T) {
+	server, client := fixture.StartServer(t)
+	jobs, relay := queueBehindRelay(t, server)
+	permit := semaphore.NewExpirable(client, "lock:shipping", semaphore.Total(1))
+	fixture.Take(t, permit)
+	require.NoError(t, jobs.add(t.Context(), job{Order: "1"}))
+	stop, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	waiting := fixture.Go(t, func() error { return worker{client, jobs, permit, ship}.next(stop) })
+	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{lock:shipping}") > 0 })
+
+	cut := relay.Next(func(cmd []string) bool { return cmd[0] == "LPUSH" }, redistest.CutRequest())
+	cancel()
+	cut.AwaitRequest(t)
+	require.NoError(t, waiting.Ends())
+	require.EqualValues(t, 1, server.Do(t, "LLEN", queueKey).Int())
+}
+
+func TestFrontFreesAnOrderThatItCouldNotQueueAlsoAfterASignal(t *testing.T) {
+	server, client := fixture.StartServer(t)
+	jobs, relay := queueBehindRelay(t, server)
+	lock := fencedlock.New(fixture.Open(t, relay.URL()), "lock:order:1")
+	ctx, signal := context.WithCancel(t.Context())
+	defer signal()
+	var upAt atomic.Int64
+	relay.OnRequest(func(cmd []string) redistest.Action {
+		if cmd[0] == "RPUSH" { // a short outage begins
+			signal()
+			upAt.Store(time.Now().Add(300 * time.Millisecond).UnixNano())
+		} else if time.Now().UnixNano() > upAt.Load() {
+			return redistest.Pass()
+		}
+		return redistest.CutRequest()
+	})
+	require.Error(t, handOver(ctx, lock, jobs, job{Order: "1"}))
+	fixture.IsFree(t, fencedlock.New(client, "lock:order:1"))
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"time"
 
 	"github.com/redis/rueidis"
 )
@@ -31,8 +32,17 @@ func (q queue) add(ctx context.Context, j job) error {
 	return q.redis.Do(context.WithoutCancel(ctx), q.redis.B().Rpush().Key(queueKey).Element(rueidis.JSON(j)).Build()).Error()
 }
 
+// putBack tries for a minute, because an outage of Redis is a usual reason to put a job back, and
+// only this process has the job. A job that is queued twice does no harm: its ticket works once.
 func (q queue) putBack(ctx context.Context, j job) error {
-	return q.redis.Do(context.WithoutCancel(ctx), q.redis.B().Lpush().Key(queueKey).Element(rueidis.JSON(j)).Build()).Error()
+	giveUp := time.Now().Add(time.Minute)
+	for {
+		err := q.redis.Do(context.WithoutCancel(ctx), q.redis.B().Lpush().Key(queueKey).Element(rueidis.JSON(j)).Build()).Error()
+		if err == nil || time.Now().After(giveUp) {
+			return err
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 // take waits for a job for a moment.
