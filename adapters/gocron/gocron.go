@@ -5,7 +5,7 @@
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 //		return rlock.New(client, "lock:job:"+job)
-//	}, redlatch.WithMinHold(10*time.Second))
+//	}, redlatch.WithWait(5*time.Second), redlatch.WithMinHold(15*time.Second))
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 //
 // With an [Elector], one process does all jobs until it ends:
@@ -19,9 +19,9 @@
 // A DurationJob counts from the start of its process. So with a Locker, each process may do it in
 // its turn. Use a CronJob, or an Elector.
 //
-// If the servers are away when a job is due, no process does this run. With a Locker, the function
-// in cron.AfterLockError gets the error. It also gets redlatch.ErrNotAcquired when another process
-// does the run.
+// If the servers are away when a job is due, and stay away during the wait, no process does this
+// run. With a Locker, the function in cron.AfterLockError gets the error. It also gets
+// redlatch.ErrNotAcquired when another process does the run.
 //
 // A job does not learn that its lock or the leadership is lost, and another process may begin the
 // next run. A long job does its work in redlatch.Run, with a lock of another name. The context of
@@ -58,11 +58,15 @@ var _ gocron.Locker = (*Locker)(nil)
 // longer than that difference and shorter than the interval of the jobs. Otherwise a second process
 // may do the same run. A failed job keeps its minimum hold too, so a retry within that time is
 // skipped: retry inside the job.
+//
+// With redlatch.WithWait of a few seconds, a short stall of the servers costs no run. The processes
+// that lose then wait too, so add that time to the minimum hold.
 func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.AcquireOption) *Locker {
 	return &Locker{newLock, opts}
 }
 
-// Lock makes one attempt. If another process has the lock, gocron leaves this run out.
+// Lock makes one attempt, or waits up to the limit of redlatch.WithWait. If another process has the
+// lock, gocron leaves this run out.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	hold, err := checked(l.newLock(job).TryLock(ctx, l.options...))
 	if err != nil {

@@ -2,12 +2,15 @@ package gocron_test
 
 import (
 	"errors"
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	cron "github.com/go-co-op/gocron/v2"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
@@ -20,7 +23,7 @@ import (
 func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
 	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 		return rlock.New(client, "lock:job:"+job)
-	}, redlatch.WithMinHold(10*time.Second)) // above the clocks' skew, below the interval
+	}, redlatch.WithWait(5*time.Second), redlatch.WithMinHold(15*time.Second))
 	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 	if err != nil {
 		return err
@@ -42,11 +45,49 @@ func TestRetryOfAFailedJobIsSkippedWithinTheMinimumHold(t *testing.T) {
 		}
 		require.NoError(t, withScheduler(redlatchtest.New(t).Client(), report, func(scheduler cron.Scheduler) {
 			scheduler.Start()
-			for _, want := range []int32{1, 1, 2} { // after 0, 6 and 12 s
+			for _, want := range []int32{1, 1, 2} { // after 0, 8 and 16 s
 				require.NoError(t, scheduler.Jobs()[0].RunNow())
-				time.Sleep(6 * time.Second)
+				time.Sleep(8 * time.Second)
 				require.Equal(t, want, runs.Load())
 			}
 		}))
 	})
+}
+
+func TestOneProcessDoesTheRunIfRedisStallsWhenItIsDue(t *testing.T) {
+	t.Parallel()
+	for _, frozen := range []bool{false, true} {
+		for _, stall := range []time.Duration{0, 200 * time.Millisecond, 3500 * time.Millisecond} {
+			t.Run(fmt.Sprint("frozen ", frozen, " for ", stall), func(t *testing.T) {
+				t.Parallel()
+				synctest.Test(t, func(t *testing.T) {
+					server := redlatchtest.New(t)
+					var runs atomic.Int32
+					report := func() error { runs.Add(1); return nil }
+					var processes sync.WaitGroup
+					for _, skew := range []time.Duration{0, 0, 100 * time.Millisecond} {
+						client := server.Client()
+						processes.Go(func() {
+							assert.NoError(t, withScheduler(client, report, func(scheduler cron.Scheduler) {
+								scheduler.Start()
+								time.Sleep(time.Minute + skew)
+								assert.NoError(t, scheduler.Jobs()[0].RunNow())
+								time.Sleep(time.Minute)
+							}))
+						})
+					}
+					begin, end := server.Down, server.Up
+					if frozen {
+						begin, end = server.Freeze, server.Thaw
+					}
+					time.Sleep(time.Minute - time.Millisecond)
+					begin()
+					time.Sleep(stall)
+					end()
+					processes.Wait()
+					require.EqualValues(t, 1, runs.Load())
+				})
+			})
+		}
+	}
 }
