@@ -20,14 +20,16 @@ import (
 
 var (
 	inline = regexp.MustCompile("`(redlatch [^`]+)`")
-	target = regexp.MustCompile(`(?m)^([a-z-]+):`)
+	// assigned is a command whose output goes into a variable.
+	assigned = regexp.MustCompile(`(?m)^\w+=\$\((.*)\).*`)
+	target   = regexp.MustCompile(`(?m)^([a-z-]+):`)
 )
 
 // commands are the lines of the shell that a document shows, without comments.
 func (d document) commands() []string {
 	var found []string
 	for _, b := range d.blocks("sh", "console", "") {
-		found = append(found, strings.Split(b.code, "\n")...)
+		found = append(found, strings.Split(assigned.ReplaceAllString(b.code, "$1"), "\n")...)
 	}
 	for _, match := range inline.FindAllStringSubmatch(d.prose(), -1) {
 		found = append(found, strings.ReplaceAll(match[1], "\n", " "))

@@ -6,13 +6,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -51,10 +54,51 @@ func TestRecipe_RunRepeatsAFailedJobUnlessItHasAMinimumHold(t *testing.T) {
 	s.run(plain, "exit 3", 3)
 	require.Contains(t, s.run(plain, "echo written", 0), "written")
 
-	flags := regexp.MustCompile("-n [^`]*--hold-at-least [^`]*").FindString(readDocument(t, "docs/tool.md").text)
-	cron := strings.Replace(plain, " -- ", " "+flags+" -- ", 1)
-	s.run(cron, "exit 3", 3)
-	require.NotContains(t, s.run(cron, "echo written", 0), "written")
+	s.run(cronLine(t), "exit 3", 3)
+	require.NotContains(t, s.run(cronLine(t), "echo written", 0), "written")
+}
+
+// cronLine is the manual's command with the flags for a cron job.
+func cronLine(t *testing.T) string {
+	flags := regexp.MustCompile("`(-[^`]*--hold-at-least [^`]*)`").FindStringSubmatch(readDocument(t, "docs/tool.md").text)
+	require.NotNil(t, flags)
+	return strings.Replace(recipes(t, "tool", "sh", "./report.sh")[0], " -- ", " "+flags[1]+" -- ", 1)
+}
+
+// newStallingShell has a server that is away for a moment, from the first request after the file
+// "stall" appears. So the outage hits the tool, however late the tool starts.
+func newStallingShell(t *testing.T) shell {
+	server, client := fixture.StartServer(t)
+	relay, dir := redistest.NewRelay(t, server), t.TempDir()
+	up := sync.OnceValue(func() time.Time { return time.Now().Add(600 * time.Millisecond) })
+	relay.OnRequest(func([]string) redistest.Action {
+		if _, err := os.Stat(filepath.Join(dir, "stall")); err == nil && time.Now().Before(up()) {
+			return redistest.CutRequest()
+		}
+		return redistest.Pass()
+	})
+	return shell{t, dir, relay.URL(), client}
+}
+
+func TestRecipe_CronJobRunsIfRedisIsAwayForAMoment(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, newStallingShell(t).run("touch stall\n"+cronLine(t), "echo written", 0), "written")
+}
+
+func TestRecipe_PipelineReleasesItsLockIfRedisIsAwayForAMoment(t *testing.T) {
+	t.Parallel()
+	s := newStallingShell(t)
+	s.run("set -e\n"+recipes(t, "tool", "sh", "./deploy.sh")[0], "touch stall", 0)
+	fixture.IsFree(t, rlock.New(s.client, "lock:deploy"))
+}
+
+// The first pipeline's job starts a second pipeline in the same folder, which finds the lock busy.
+func TestRecipe_FailedPipelineLeavesTheTicketOfAnother(t *testing.T) {
+	t.Parallel()
+	s, pipeline := newShell(t), recipes(t, "tool", "sh", "./deploy.sh")[0]
+	second := strings.Replace(pipeline, "--lease", "-n --lease", 1)
+	s.run(pipeline, "(\n"+second+"); [ $? = 75 ]", 0)
+	fixture.IsFree(t, rlock.New(s.client, "lock:deploy"))
 }
 
 func TestRecipe_PipelineReleasesItsLockAndKeepsTheExitCode(t *testing.T) {
