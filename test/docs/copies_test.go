@@ -3,6 +3,8 @@ package docs_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -83,6 +85,46 @@ func onStop(ctx context.Context, client *redlatch.Client, cancelLeader context.C
 	return client.Drain(ctx)
 }
 
+type mutex struct {
+	lock redlatch.Locker
+	hold *redlatch.Hold
+}
+
+func (m *mutex) Lock(ctx context.Context) (lost <-chan struct{}, err error) {
+	hold, err := m.lock.Lock(redlatch.WithoutOwner(ctx)) // never a re-entry
+	if err != nil {
+		return nil, err // an earlier hold stays
+	}
+	m.hold = hold
+	return hold.Lost(), nil
+}
+
+func (m *mutex) Unlock(ctx context.Context) error { return m.hold.Unlock(ctx) }
+
+type namedLocks struct {
+	client *redlatch.Client
+	holds  sync.Map
+}
+
+func (n *namedLocks) Lock(ctx context.Context, name string) error {
+	hold, err := rlock.New(n.client, "lock:"+name).Lock(redlatch.WithoutOwner(ctx))
+	if err != nil {
+		return err
+	}
+	if _, found := n.holds.LoadOrStore(name, hold); found {
+		return errors.Join(fmt.Errorf("a lost hold of %s still awaits Unlock", name), hold.Unlock(ctx))
+	}
+	return nil
+}
+
+func (n *namedLocks) Unlock(ctx context.Context, name string) error {
+	hold, found := n.holds.LoadAndDelete(name)
+	if !found {
+		return redlatch.ErrNotHeld
+	}
+	return hold.(*redlatch.Hold).Unlock(ctx)
+}
+
 // The recipe for tickets uses these variables, so its tests can't run in parallel.
 var (
 	client *redlatch.Client
@@ -100,7 +142,7 @@ func produce(ctx context.Context, id string, send func(id, ticket string) error)
 		return err
 	}
 	if err := send(id, ticket); err != nil {
-		return errors.Join(err, lock.Release(ctx, ticket))
+		return errors.Join(err, lock.Release(context.WithoutCancel(ctx), ticket))
 	}
 	return nil
 }

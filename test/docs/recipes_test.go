@@ -27,6 +27,7 @@ func TestRecipesAreTheCodeThatTestsRun(t *testing.T) {
 	for _, r := range []struct{ page, word, file string }{ // the empty word selects all blocks
 		{"connecting", "tls.Config", "test/docs/tls_test.go"},
 		{"getting-started", "hold.Unlock", copies},
+		{"habits", "Unlock(ctx context.Context", copies},
 		{"operations", "onStop", copies},
 		{"operations", "tls.Config", "test/open/tls_test.go"},
 		{"recipes", "gocron.", "adapters/gocron/recipe_test.go"},
@@ -115,6 +116,23 @@ func TestRecipe_ProducerKeepsOnlyTheLockOfASentTicket(t *testing.T) {
 		locked, err := rlock.New(client, "lock:order:1").IsLocked(t.Context())
 		require.NoError(t, err)
 		require.Equal(t, want == nil, locked)
+	})
+}
+
+func TestRecipe_ProducerWhoseCallerLeavesFreesTheLockAfterAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		client = server.Client()
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		require.ErrorIs(t, produce(ctx, "1", func(_, _ string) error {
+			server.Down()
+			time.AfterFunc(200*time.Millisecond, server.Up)
+			leave()
+			return ctx.Err()
+		}), context.Canceled)
+		time.Sleep(time.Second)
+		fixture.IsFree(t, rlock.New(client, "lock:order:1"))
 	})
 }
 
