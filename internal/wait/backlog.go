@@ -9,7 +9,8 @@ import "time"
 
 // recordMiss runs when the call's time has run out during an attempt, which has then failed: its
 // reply has not come, or its grant came too late for the caller. For a first waiter, that is a
-// miss.
+// miss, unless the reply was quick. Near Redis, one of the next waiters has enough time for its
+// attempt anyway.
 //
 // A single miss changes no order, because any caller can leave at a bad moment. After a second miss
 // within SlowReply, the nearest waiter with time to spare comes next, if there is such a waiter.
@@ -17,10 +18,11 @@ func (w *Waiter[C]) recordMiss() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	q := w.queue
-	if q == nil || q.first != w {
+	now := w.session.Now()
+	attemptBegan := max(w.began, w.slowAt.Add(-SlowReply))
+	if q == nil || q.first != w || now.Sub(attemptBegan) < quickReply {
 		return
 	}
-	now := w.session.Now()
 	repeated := q.missedAt > 0 && now.Sub(q.missedAt) < SlowReply
 	q.missedAt = now
 	if !repeated {

@@ -236,6 +236,24 @@ func TestWaitersKeepTheirOrderWithoutTwoMisses(t *testing.T) {
 	}
 }
 
+// The lock is wanted too often, so some grants come too late for their callers. That is no miss.
+func TestWaitersNearRedisKeepTheirOrder(t *testing.T) {
+	onStage(t, "cancellation", func(s *stage) {
+		lock := queueingKinds["write"]
+		s.holdUntil(lock(s.other), 2*time.Second)
+		s.server.Delay(4 * msec)
+		calls := steadily(7*msec, 4*time.Second, patience{cancel: time.Second})
+		for _, c := range calls {
+			c.work = 10 * msec
+		}
+		served := s.lock(lock(s.client), calls...)
+		require.Greater(s, len(served), 50)
+		for _, c := range served {
+			require.Greater(s, c.got-c.at, 900*msec, "the call at %v has passed older calls", c.at)
+		}
+	})
+}
+
 // No waiter may step back because it guesses that its time is too short.
 func TestWaiterWithLittleTimeKeepsItsPlace(t *testing.T) {
 	const trip = 60 * msec
