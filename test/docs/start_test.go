@@ -82,6 +82,7 @@ func TestCommandsForARolloutAndForTroubleRun(t *testing.T) {
 	t.Parallel()
 	server, client := fixture.StartServer(t)
 	fixture.Take(t, rlock.New(client, "order:1001"))
+	fixture.Take(t, rlock.New(client, "lock:order:1001"))
 	dir := t.TempDir()
 	tool, err := buildTool()
 	require.NoError(t, err)

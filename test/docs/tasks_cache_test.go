@@ -159,7 +159,7 @@ func TestTask_PanicInARebuildIsAnError(t *testing.T) {
 
 func TestTask_AnyKeyWorksOnACluster(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
-		client := fixture.Client(t, config.Config{Servers: redistest.StartCluster(t).Servers()}, nil)
+		client := fixture.Client(t, config.Config{Servers: redistest.StartCluster(t, redistest.WithReplicas(0)).Servers()}, nil)
 		work := &counted{}
 		for _, key := range []string{`search:{"q":{}}`, "search:{}", "}{", "{a}{b}", "GET /a?b=%7B"} {
 			_, err := cached(t.Context(), client, new(singleflight.Group), &memory{}, key, work.result)
