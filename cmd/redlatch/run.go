@@ -93,9 +93,10 @@ the command's own code, not with 128+n. Once the command has exited, a further
 Ctrl-C kills the rest. If the command ends by itself, run neither waits for nor
 kills what it leaves in the background.
 
-When the console closes, and at a log-off or shutdown, run kills the job, waits
-for its end, and releases the lock. If Windows has refused run a job object,
-only the command is killed, and the lock stays until its lease ends.
+When the console closes, run kills the job, waits for its end, and releases the
+lock. If Windows has refused run a job object, only the command is killed, and
+the lock stays until its lease ends. Windows announces a log-off or a shutdown
+only to services; otherwise, run is killed then.
 
 If run is killed, the job is killed too, and the lock stays until its lease
 ends.

@@ -15,7 +15,8 @@ import (
 const HasSignals = false
 
 // Notify relays os.Interrupt and SIGTERM to c, until signal.Stop is called. SIGTERM is Go's name
-// for a closed console, a log-off and a shutdown. Windows kills this program a few seconds later.
+// for a closed console and, in a service, for a log-off and a shutdown. Windows kills this program
+// a few seconds later.
 func Notify(c chan<- os.Signal) { signal.Notify(c, os.Interrupt, syscall.SIGTERM) }
 
 // Ends reports whether a signal makes this program stop waiting for the lock and exit. On this
