@@ -192,10 +192,8 @@ var knownPartitions = []knownPartition{
 		(*site).takeOverUnseen},
 	{"LastReplicaReturnsAtAnotherAddress", shape{mode: config.ModeCluster, replicas: 2, voters: 1, downAfter: 5 * time.Second},
 		func(s *site) {
-			s.later(3200*time.Millisecond, func() { // after a scan, and back before the next
-				s.cutOff(byRefusal, forGood, s.members[1])
-				s.restart(s.members[2], comeback{after: tick, pod: true})
-			})
+			s.cutOff(byRefusal, forGood, s.members[1])
+			s.restart(s.members[2], comeback{after: tick, loads: 3400 * time.Millisecond, pod: true}) // it joins just after a scan
 		}},
 	{"ClientOpensJustBeforeAClusterFailsOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 30 * time.Second, lasts: 8 * time.Second},
 		(*site).openBeforeATakeOver},
