@@ -116,22 +116,21 @@ func (s *site) hadToKnow(w *write) bool {
 // isSplit says whether there have been two masters for long, and no voter tells the client of the
 // new one. That looks like a replica that was taken out on purpose.
 func (s *site) isSplit(v *service, old *node) bool {
-	tells := func(n *node) bool {
-		return (n.bus != nil || n.watch != nil && n.watch.named() != old) && v.sees(n) && s.warns(n, old)
-	}
-	return !slices.ContainsFunc(s.nodes, tells) &&
+	return !s.voterNamesASuccessor(v, old) &&
 		slices.ContainsFunc(s.members, func(n *node) bool { return s.warns(n, old) && time.Since(n.promoted) >= failoverPause })
 }
 
-// onlyForgottenServersWarn says whether a replica is promoted, and none of the sentinels that the
-// client reaches lists a promoted replica or names another master.
-func (s *site) onlyForgottenServersWarn(v *service, old *node) bool {
-	promoted := func(n *node) bool { return s.warns(n, old) }
-	tells := func(by *node) bool {
-		listed := func(n *node) bool { return promoted(n) && by.watch.known[n] != nil }
-		return v.sees(by) && (by.watch.named() != old || slices.ContainsFunc(s.members, listed))
-	}
-	return slices.ContainsFunc(s.members, promoted) && slices.ContainsFunc(s.watchers, v.sees) && !slices.ContainsFunc(s.watchers, tells)
+func (s *site) voterNamesASuccessor(v *service, old *node) bool {
+	return slices.ContainsFunc(s.nodes, func(n *node) bool {
+		return (n.bus != nil || n.watch != nil && n.watch.named() != old) && v.sees(n) && s.warns(n, old)
+	})
+}
+
+// isUnlisted says whether a server does not follow the master, and the client reaches sentinels, of
+// which none lists that server as a replica.
+func (s *site) isUnlisted(w *write, n *node) bool {
+	lists := func(by *node) bool { return w.by.sees(by) && by.watch.known[n] != nil && by.watch.master != n }
+	return n.follows != w.writer && slices.ContainsFunc(s.watchers, w.by.sees) && !slices.ContainsFunc(s.watchers, lists)
 }
 
 // hasOnlyRivals says whether a replica was promoted without voters, and no later master has ever

@@ -198,9 +198,16 @@ var excuseCases = map[string]excuseCase{
 			{"AddressLeadsThere", knownFailover, oneAddress.behind(keeping), steps(failOver, after(6.5, forgeGrant))},
 		},
 	},
-	"SentinelsForgetTheReplica": {
-		[]knownPartition{{"AllAreReset", sentinels.during(5), after(1, steps(promoteReplica, resetSentinels(3)))}},
-		[]neighbour{{"OneRemembers", knownFailover, sentinels, after(1, steps(promoteReplica, resetSentinels(2), after(3.5, forgeGrant)))}},
+	"NoExpectedReplicaLacksIt": {
+		[]knownPartition{{"ReplicaThatLeftEarlierIsPromotedByHand", shape{mode: config.ModeSentinel, replicas: 2, voters: 3}.during(11), steps(
+			func(s *site) { s.cutOff(byRefusal, 6*time.Second, s.members[1]) }, after(5.9, steps(promoteReplica, hideFromSentinels(1))))}},
+		[]neighbour{
+			{"ReplicaHasJustLeft", knownFailover, sentinels.withReplicas(2), after(2, steps(
+				hideSentinels, promoteReplica, after(1.2, forgeGrant)))},
+			{"SentinelsNameIt", knownFailover, sentinels.withReplicas(2), steps(
+				unlinkReplica, hideFromSentinels(2), after(2, failOver), after(6.5, forgeGrant))},
+			{"NoOtherReplicaHasIt", knownFailover, sentinels, steps(unlinkReplica, after(2, promoteReplica), after(5.5, forgeGrant))},
+		},
 	},
 	"OldMasterRestarts": {
 		[]knownPartition{{"AfterItsDemotion", lateAddress(keeping).during(9), restartDemotedMaster(forGood)}},
@@ -219,6 +226,19 @@ var excuseCases = map[string]excuseCase{
 		[]knownPartition{{"OneAfterTheOther", shape{mode: config.ModeReplicated, replicas: 2}.during(8), promoteBoth(false)}},
 		[]neighbour{{"SecondHasFollowedTheFirst", knownFailover, shape{mode: config.ModeReplicated, replicas: 2},
 			steps(promoteBoth(true), after(6.5, func(s *site) { s.forge(s.members[1], true) }))}},
+	},
+
+	"NoSentinelListsTheReplica": {
+		[]knownPartition{
+			{"AllAreReset", sentinels.during(5), after(1, steps(promoteReplica, resetSentinels(3)))},
+			{"BackupFillsUp", sentinels.withReplicas(2).where(farReplica).demanding(2).during(8), steps(
+				promoteReplica, resetSentinels(3), after(1, openClient))},
+		},
+		[]neighbour{
+			{"OneRemembers", knownFailover, sentinels, after(1, steps(promoteReplica, resetSentinels(2), after(3.5, forgeGrant)))},
+			{"CopyIsDemanded", missingCopy, sentinels.demanding(1), steps(promoteReplica, resetSentinels(3), after(1, forgeGrant))},
+			{"ReplicaStillFollows", possiblePromotion, sentinels, steps(strandWithOneVoter, resetSentinels(3), after(1, forgeGrant))},
+		},
 	},
 
 	"NewReplicaStandsIn": {

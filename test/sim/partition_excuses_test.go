@@ -156,9 +156,12 @@ var excuses = []excuse{
 	{"ReplicaWasTakenOut", "P126", []rule{knownFailover}, func(s *site, o objection) bool {
 		return s.front == "" && s.isSplit(o.client, o.write.writer)
 	}},
-	// The promoted replica knows of the failover, but the sentinels have forgotten it in a reset.
-	{"SentinelsForgetTheReplica", "P126", []rule{knownFailover}, func(s *site, o objection) bool {
-		return s.mode == config.ModeSentinel && s.onlyForgottenServersWarn(o.client, o.write.writer)
+	// Only replicas that have left earlier, or are not known yet, lack the write. So the client asks
+	// nobody, and only a scan in which a voter names another master can stop it.
+	{"NoExpectedReplicaLacksIt", "P391", []rule{knownFailover}, func(s *site, o objection) bool {
+		expected := func(n *node) bool { return !s.hasLeft(o.write, n) && !isNewAt(n, o.write.writer) }
+		return s.voters > 0 && o.write.copies > 0 && !slices.ContainsFunc(o.write.lacking, expected) &&
+			!s.voterNamesASuccessor(o.client, o.write.writer)
 	}},
 	// A demoted master has restarted as a master while the address still led there. It passes for the
 	// successor of the newest master.
@@ -177,6 +180,15 @@ var excuses = []excuse{
 	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
 	{"TwoReplicasArePromoted", "P127", []rule{knownFailover}, func(s *site, o objection) bool {
 		return s.hasOnlyRivals(o.write.writer)
+	}},
+
+	// No sentinel lists the servers that lack the write: SENTINEL RESET has removed a promoted
+	// replica, or a failover has not added the old master yet. So the client takes the other followers
+	// for all.
+	{"NoSentinelListsTheReplica", "P126", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, o objection) bool {
+		isListed := func(n *node) bool { return !s.isUnlisted(o.write, n) }
+		return len(o.write.lacking) > 0 && !slices.ContainsFunc(o.write.lacking, isListed) &&
+			o.write.confirmations() >= s.synced.Count() && !s.voterNamesASuccessor(o.client, o.write.writer)
 	}},
 
 	// WAIT returns only a number, so another follower can hide that a replica is missing.

@@ -46,6 +46,21 @@ func freezeMember(i int) func(*site) {
 	return func(s *site) { s.freeze(s.members[i], forGood) }
 }
 
+func hideFromSentinels(member int) func(*site) {
+	return func(s *site) {
+		for _, sentinel := range s.watchers {
+			s.bar([]party{sentinel}, []party{s.members[member]}, byRefusal, forGood)
+		}
+	}
+}
+
+// hideSentinels keeps the client from all sentinels.
+func hideSentinels(s *site) {
+	for _, sentinel := range s.watchers {
+		s.bar([]party{s.services[0]}, []party{sentinel}, byRefusal, forGood)
+	}
+}
+
 func resetSentinels(n int) func(*site) {
 	return func(s *site) {
 		for _, sentinel := range s.watchers[:n] {
