@@ -13,7 +13,8 @@ import (
 // Observer gets what happens to the locks of a client, in order and from one goroutine. Observe may
 // use locks, but must not close or shut down the client. Up to 4096 events wait for a slow
 // Observer. Then new ones are dropped, losses last, and the log says how many. So an Observer never
-// delays a lock.
+// delays a lock. Observe can run after the call has returned, so implement [CapturingObserver] to
+// read the values of a call's context.
 //
 // The modules observe/prometheus and observe/otel have Observers for metrics and traces.
 type Observer interface {
