@@ -111,10 +111,11 @@ func (c *Config) completeLogIns(f *faults) {
 		if user.password == "" && (mayBeAlone || *user.name == defaultUser) {
 			*user.name = ""
 		}
-		allowed := "a user with a password in " + user.both + ", or a password alone"
+		withUser := "a user with a password in " + user.both
+		allowed := withUser + ", or a password alone"
 		if c.Servers.t != nil && c.Servers.t.said.username == *user.name {
 			// redis-cli reads the word in redis://word@host as a password, so users expect the same here.
-			allowed += ", which needs a colon before it in an address: redis://:password@host"
+			allowed = "a password with a colon before it, as in redis://:password@host, or " + withUser
 		}
 		f.check(*user.name == "" || user.password != "", user.field, "set without a password", allowed)
 	}

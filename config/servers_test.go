@@ -306,7 +306,7 @@ func TestPasswordWithoutItsColonIsExplained(t *testing.T) {
 	} {
 		_, err := config.Config{Servers: servers}.WithDefaults()
 		require.ErrorAs(t, err, new(*config.FieldError))
-		require.ErrorContains(t, err, "needs a colon before it in an address: redis://:password@host")
+		require.ErrorContains(t, err, "allowed is a password with a colon before it, as in redis://:password@host")
 		require.NotContains(t, err.Error(), "hunter2")
 	}
 	_, err := config.Config{Servers: config.Single(local), Username: "u"}.WithDefaults()

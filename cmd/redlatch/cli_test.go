@@ -44,6 +44,7 @@ var wrongArguments = map[string]string{
 	"run --watchdog-timeout 1ms j -- ls":        "--watchdog-timeout is 1ms; allowed is",
 	"run --redis nowhere job -- ls":             `--redis is "nowhere"`,
 	"run --username me job -- ls":               "--username is set without a password",
+	"run --redis redis://pw@h:1 j -- ls":        "the user in --redis is set without a password; allowed is a password with a colon",
 	"run --password-file /none j -- ls":         "--password-file can't be read",
 	"run --password-file EMPTY j -- ls":         "which is empty",
 	"run --tls-ca /none job -- ls":              "--tls-ca can't be read",

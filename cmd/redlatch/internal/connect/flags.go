@@ -221,7 +221,11 @@ func (c *Flags) Validate(cfg config.Config) error {
 			if fault.Field == "TLS" && c.insecure {
 				name = "--tls-insecure"
 			}
-			allowed := strings.Replace(fault.Allowed, "Username and Password", "--username and --password-file", 1)
+			if fault.Field == "Username" && c.username == "" {
+				name = "the user in --redis"
+			}
+			allowed := strings.NewReplacer("Username and Password", "--username and --password-file",
+				"Password or in the address, or with Credentials", "--password-file or in the address").Replace(fault.Allowed)
 			return cli.Usagef("%s is %s; allowed is %s", name, fault.Value, allowed)
 		}
 	}
