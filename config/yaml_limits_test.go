@@ -66,6 +66,7 @@ func TestLargeOrdinaryYAMLIsRead(t *testing.T) {
 		"nested keys":          "app:\n" + numbered(" route%d:\n  uri: a\n  tags:\n  - b\n", 1700),
 		"a long list":          "app:\n  origins:\n" + numbered("  - h%d\n", 6000),
 		"a list in brackets":   "app: [" + numbered("{id: %d, tags: [a]}, ", 2500) + "]\n",
+		"ids under a long key": "my-company:\n  feature-toggles:\n    new-checkout-experience:\n      enabled-for-customer-ids: [" + numbered("%d, ", 10500) + "]\n",
 		"shared defaults":      "base: &b\n" + numbered("  k%d: 1\n", 30) + numbered("s%d:\n  <<: *b\n  k1: 2\n", 900),
 		"deep lists":           "a:\n" + strings.Repeat("- ", 90) + "x\n",
 		"dashes in texts":      "# " + strings.Repeat("- ", 200) + "\na: |\n  " + strings.Repeat("- ", 200) + "\nb: '" + strings.Repeat("- ", 200) + "'\n",

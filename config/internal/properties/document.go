@@ -70,7 +70,7 @@ func (d *Document) Add(p Property) {
 // These limits protect against aliases that expand to millions of keys, and against a file with
 // thousands of "---" separators.
 const (
-	maxFlatSize  = 16 * javafile.MaxSize
+	maxFlatSize  = (16 + 1) * javafile.MaxSize // for the keys, and for the values of a file without aliases
 	maxDocuments = 200
 )
 
