@@ -5,7 +5,7 @@
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 //		return rlock.New(client, "lock:job:"+job)
-//	}, redlatch.WithWait(5*time.Second), redlatch.WithMinHold(15*time.Second))
+//	}, redlatch.WithMinHold(15*time.Second)).RetryFor(5 * time.Second)
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 //
 // With an [Elector], one process does all jobs until it ends:
@@ -19,9 +19,9 @@
 // A DurationJob counts from the start of its process. So with a Locker, each process may do it in
 // its turn. Use a CronJob, or an Elector.
 //
-// If the servers are away when a job is due, and stay away during the wait, no process does this
-// run. With a Locker, the function in cron.AfterLockError gets the error. It also gets
-// redlatch.ErrNotAcquired when another process does the run.
+// If the servers are away when a job is due, and stay away for longer than [Locker.RetryFor]
+// allows, no process does this run. With a Locker, the function in cron.AfterLockError gets the
+// error. It also gets redlatch.ErrNotAcquired when another process does the run.
 //
 // A job does not learn that its lock or the leadership is lost, and another process may begin the
 // next run. A long job does its work in redlatch.Run, with a lock of another name. The context of
@@ -45,8 +45,9 @@ import (
 
 // Locker is a gocron.Locker.
 type Locker struct {
-	newLock func(job string) redlatch.Locker
-	options []redlatch.AcquireOption
+	newLock  func(job string) redlatch.Locker
+	options  []redlatch.AcquireOption
+	retryFor time.Duration
 }
 
 var _ gocron.Locker = (*Locker)(nil)
@@ -59,20 +60,44 @@ var _ gocron.Locker = (*Locker)(nil)
 // may do the same run. A failed job keeps its minimum hold too, so a retry within that time is
 // skipped: retry inside the job.
 //
-// With redlatch.WithWait of a few seconds, a short stall of the servers costs no run. The processes
-// that lose then wait too, so add that time to the minimum hold.
+// Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, the waits of a process that loses
+// add up, until it finds the lock of a later job free again and repeats that job.
 func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.AcquireOption) *Locker {
-	return &Locker{newLock, opts}
+	return &Locker{newLock: newLock, options: opts}
 }
 
+// RetryFor returns a Locker that repeats its attempts for d while the servers fail, so that a short
+// outage costs no run. It never waits for a lock that another process has. Add d to the time of
+// redlatch.WithMinHold. With a d of 0 or less, there is one attempt.
+func (l *Locker) RetryFor(d time.Duration) *Locker {
+	retrying := *l
+	retrying.retryFor = d
+	return &retrying
+}
+
+// retryPause is between two attempts of a Locker.
+const retryPause = 250 * time.Millisecond
+
 // Lock makes one attempt, or waits up to the limit of redlatch.WithWait. If another process has the
-// lock, gocron leaves this run out.
+// lock, gocron leaves this run out. If the servers fail, Lock repeats that as [Locker.RetryFor]
+// says, until ctx is done.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	hold, err := checked(l.newLock(job).TryLock(ctx, l.options...))
-	if err != nil {
-		return nil, err // not a gocron.Lock that is a nil *redlatch.Hold
+	giveUp := time.Now().Add(l.retryFor)
+	for {
+		hold, err := checked(l.newLock(job).TryLock(ctx, l.options...))
+		if err == nil {
+			return hold, nil
+		}
+		serversFail := errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrNotReplicated)
+		if !serversFail || time.Until(giveUp) < retryPause {
+			return nil, err // not a gocron.Lock that is a nil *redlatch.Hold
+		}
+		select {
+		case <-time.After(retryPause):
+		case <-ctx.Done():
+			return nil, errors.Join(ctx.Err(), err)
+		}
 	}
-	return hold, nil
 }
 
 // checked refuses a success without a hold, as redlatch.Run does. This module has its own version,

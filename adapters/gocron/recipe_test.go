@@ -1,6 +1,7 @@
 package gocron_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -23,7 +24,7 @@ import (
 func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
 	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 		return rlock.New(client, "lock:job:"+job)
-	}, redlatch.WithWait(5*time.Second), redlatch.WithMinHold(15*time.Second))
+	}, redlatch.WithMinHold(15*time.Second)).RetryFor(5 * time.Second)
 	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
 	if err != nil {
 		return err
@@ -90,4 +91,32 @@ func TestOneProcessDoesTheRunIfRedisStallsWhenItIsDue(t *testing.T) {
 			})
 		}
 	}
+}
+
+// With a limit of concurrent jobs, a process asks for one lock after the other. If it waited for
+// each, the minimum holds of the later jobs would be over before it asks.
+func TestProcessThatLosesDoesNotWait(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		redlatchtest.Hold(t, rlock.New(server.Client(), "lock:job:report"))
+		client := server.Client()
+		locker := gocron.NewLocker(func(job string) redlatch.Locker { return rlock.New(client, "lock:job:"+job) })
+		lockTakes := func(ctx context.Context, l *gocron.Locker, want error) time.Duration {
+			began := time.Now()
+			lock, err := l.Lock(ctx, "report")
+			require.Nil(t, lock)
+			require.ErrorIs(t, err, want)
+			return time.Since(began)
+		}
+		retrying := locker.RetryFor(5 * time.Second)
+		require.Zero(t, lockTakes(t.Context(), retrying, redlatch.ErrNotAcquired))
+
+		server.Down()
+		require.Less(t, lockTakes(t.Context(), locker, redlatch.ErrUnavailable), time.Second, "without RetryFor")
+		require.InDelta(t, 5, lockTakes(t.Context(), retrying, redlatch.ErrUnavailable).Seconds(), 0.5)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		require.Equal(t, time.Second, lockTakes(ctx, retrying, context.DeadlineExceeded))
+	})
 }
