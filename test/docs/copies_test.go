@@ -106,8 +106,9 @@ type namedLocks struct {
 	holds  sync.Map
 }
 
+// name is the whole name, such as "lock:order:1001", or the name that Java uses.
 func (n *namedLocks) Lock(ctx context.Context, name string) error {
-	hold, err := rlock.New(n.client, "lock:"+name).Lock(redlatch.WithoutOwner(ctx))
+	hold, err := rlock.New(n.client, name).Lock(redlatch.WithoutOwner(ctx))
 	if err != nil {
 		return err
 	}

@@ -63,22 +63,22 @@ func TestRecipe_LateUnlockByNameNeverReleasesALaterHold(t *testing.T) {
 				ctx, lock := t.Context(), rlock.New(p.clients[1], "lock:a")
 				n := &namedLocks{client: p.Open(config.Config{MaxHold: time.Minute})}
 				for range 3 {
-					require.NoError(t, n.Lock(ctx, "a"))
-					waiter := fixture.Go(t, func() error { return n.Lock(ctx, "a") })
+					require.NoError(t, n.Lock(ctx, "lock:a"))
+					waiter := fixture.Go(t, func() error { return n.Lock(ctx, "lock:a") })
 					synctest.Wait()
 					lose(t, p)
 					time.Sleep(time.Minute)
 					require.Error(t, waiter.Ends(), "a caller that was waiting")
-					require.ErrorContains(t, n.Lock(ctx, "a"), "still awaits Unlock", "a caller that comes later")
+					require.ErrorContains(t, n.Lock(ctx, "lock:a"), "still awaits Unlock", "a caller that comes later")
 
-					require.NoError(t, n.Lock(ctx, "b"), "other names go on")
-					require.NoError(t, n.Unlock(ctx, "b"))
+					require.NoError(t, n.Lock(ctx, "lock:b"), "other names go on")
+					require.NoError(t, n.Unlock(ctx, "lock:b"))
 					other := &namedLocks{client: p.clients[2]}
-					require.NoError(t, other.Lock(within(t, time.Second), "a"), "other processes go on")
+					require.NoError(t, other.Lock(within(t, time.Second), "lock:a"), "other processes go on")
 
-					require.ErrorIs(t, n.Unlock(ctx, "a"), redlatch.ErrLost)
+					require.ErrorIs(t, n.Unlock(ctx, "lock:a"), redlatch.ErrLost)
 					fixture.IsHeld(t, lock)
-					require.NoError(t, other.Unlock(ctx, "a"))
+					require.NoError(t, other.Unlock(ctx, "lock:a"))
 					requireNoEntry(t, n)
 				}
 			})
@@ -90,15 +90,15 @@ func TestRecipe_CallerThatGivesUpOnANameChangesNothing(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		n := &namedLocks{client: p.clients[0]}
 		owner := redlatch.WithThreadID(t.Context(), 1)
-		require.NoError(t, n.Lock(owner, "a"))
+		require.NoError(t, n.Lock(owner, "lock:a"))
 		limited, cancel := context.WithTimeout(owner, time.Second)
 		defer cancel()
-		require.ErrorIs(t, n.Lock(limited, "a"), context.DeadlineExceeded, "the same owner waits too")
-		require.NoError(t, n.Unlock(limited, "a"))
+		require.ErrorIs(t, n.Lock(limited, "lock:a"), context.DeadlineExceeded, "the same owner waits too")
+		require.NoError(t, n.Unlock(limited, "lock:a"))
 
 		hold := fixture.Take(t, rlock.New(p.clients[1], "lock:a"))
-		require.ErrorIs(t, n.Lock(within(t, time.Second), "a"), context.DeadlineExceeded)
-		require.ErrorIs(t, n.Unlock(t.Context(), "a"), redlatch.ErrNotHeld)
+		require.ErrorIs(t, n.Lock(within(t, time.Second), "lock:a"), context.DeadlineExceeded)
+		require.ErrorIs(t, n.Unlock(t.Context(), "lock:a"), redlatch.ErrNotHeld)
 		require.NoError(t, hold.Unlock(t.Context()))
 		requireNoEntry(t, n)
 		require.Empty(t, fixture.Locks(p.Keys()))
@@ -115,13 +115,13 @@ func TestRecipe_CallersOfOneNameTakeTurnsThroughAStall(t *testing.T) {
 		time.AfterFunc(1600*time.Millisecond, p.Up)
 		var inside atomic.Int32
 		for _, err := range p.together(30, func(_ int, client *redlatch.Client) error {
-			if err := locks[client].Lock(t.Context(), "a"); err != nil {
+			if err := locks[client].Lock(t.Context(), "lock:a"); err != nil {
 				return err
 			}
 			assert.EqualValues(t, 1, inside.Add(1))
 			time.Sleep(110 * time.Millisecond)
 			inside.Add(-1)
-			return locks[client].Unlock(t.Context(), "a")
+			return locks[client].Unlock(t.Context(), "lock:a")
 		}) {
 			require.NoError(t, err)
 		}
