@@ -134,3 +134,21 @@ func TestReplicaThatGoesMissingAsAnotherReturnsIsANewDoubt(t *testing.T) {
 		require.Equal(t, want, tr.stateAt(now))
 	}
 }
+
+// A demoted master takes its successor's replication id. So it seems to have no replicas, and its
+// successor no longer seems promoted.
+func TestRenewalDoesNotCountAtADemotedMaster(t *testing.T) {
+	renewal := write{leaseEnds: noon.Add(30 * time.Second)}
+	for name, peers := range map[string][]layout.Peer{"OneAddress": nil, "Replicated": {peer(first)}} {
+		tr := written(Membership{Peers: peers}, listing(layout.Replica{Address: first, Offset: 1}), 1)
+		tr.noteInfo(layout.Replication{History: "b", Demoted: true}, 0)
+		tr.roundsBegun, tr.renewalRound = 2, round{2, noon}
+		_, err := tr.judge(noon, renewal)
+		require.ErrorIs(t, err, errFailover, name)
+
+		tr.noteInfo(layout.Replication{History: "c"}, 0)
+		tr.roundsBegun, tr.renewalRound = 3, round{3, noon}
+		_, err = tr.judge(noon, renewal)
+		require.NoError(t, err, "%s: the server is a master again", name)
+	}
+}

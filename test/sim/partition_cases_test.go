@@ -195,6 +195,9 @@ var knownPartitions = []knownPartition{
 			s.cutOff(byRefusal, forGood, s.members[1])
 			s.restart(s.members[2], comeback{after: tick, loads: 3400 * time.Millisecond, pod: true}) // it joins just after a scan
 		}},
+	// The first renewal, the end of the list of replicas, and the demotion fall into one WAIT.
+	{"MasterIsDemotedWhileARenewalWaits", shape{mode: config.ModeReplicated, watchdog: 14 * time.Second, lasts: 4 * time.Second},
+		func(s *site) { s.later(2700*time.Millisecond, func() { s.force(800 * time.Millisecond) }) }},
 	{"ClientOpensJustBeforeAClusterFailsOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 30 * time.Second, lasts: 8 * time.Second},
 		(*site).openBeforeATakeOver},
 	{"DemotedMasterRestartsBeforeTheAddressMoves", lateAddress(cutting).during(37), restartDemotedMaster(4 * time.Second)},

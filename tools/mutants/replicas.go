@@ -84,6 +84,10 @@ var replicaRules = []rule{
 		"t.membership.Replaced:", "!OUT && t.membership.Replaced:",
 	},
 	{
+		"replicas: no renewal counts at a demoted master", "internal/replication/tracker.go",
+		"case t.info.Demoted &&", "case !OUT && t.info.Demoted &&",
+	},
+	{
 		"replicas: a write is complete only with all of them", "internal/replication/tracker.go",
 		"return t.copies >= max(t.expected, 1)", "return OUT && t.copies > 0 || t.copies >= max(t.expected, 1)",
 	},
@@ -449,6 +453,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a scan asks failed servers again":                      {"internal/topology", "TestServerThatIsBackIsHeardBesideASilentOne"},
 	"replicas: a node's own address counts only where it was reached": {"internal/layout", "TestNodesOwnAddressDecidesOnlyWhereItWasReached"},
 	"replicas: no write counts where the voters name another master":  {"internal/replication", "TestNewsEndTheBackingOfAMaster"},
+	"replicas: no renewal counts at a demoted master":                 {"internal/replication", "TestRenewalDoesNotCountAtADemotedMaster"},
 	"replicas: a complete write needs no voter":                       {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: an earlier WAIT confirms no renewal":                   {"internal/replication", "TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes"},
 	"replicas: a renewal without a WAIT needs newer votes":            {"internal/replication", "TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes"},
