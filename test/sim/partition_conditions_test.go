@@ -36,8 +36,21 @@ func (s *site) backupsPassForReplicas(w *write) bool {
 }
 
 // missingSince is when a replica went missing at the master of the write. That time is still to
-// come for a replica that is there, and long ago for one that has never been there.
-func (w *write) missingSince(n *node) time.Time { return w.writer.stayOf(n).wasThere.Add(tick) }
+// come for a replica that is there, and long ago for one that has never been there. If another
+// follower has gone just before, one WAIT can show both losses, so the earlier time counts.
+func (w *write) missingSince(n *node) time.Time {
+	own := w.writer.stayOf(n).wasThere
+	first := own
+	for _, other := range w.writer.followers {
+		if own.Sub(other.wasThere) <= longestWait {
+			first = earliest(first, other.wasThere)
+		}
+	}
+	return first.Add(tick)
+}
+
+// longestWait is the default of SlavesSyncTimeout.
+const longestWait = time.Second
 
 func (s *site) isSmallCluster() bool { return s.mode == config.ModeCluster && s.voters <= 2 }
 
@@ -127,9 +140,9 @@ func (s *site) voterNamesASuccessor(v *service, old *node) bool {
 }
 
 // isUnlisted says whether a server does not follow the master, and the client reaches sentinels, of
-// which none lists that server as a replica.
+// which none lists that server.
 func (s *site) isUnlisted(w *write, n *node) bool {
-	lists := func(by *node) bool { return w.by.sees(by) && by.watch.known[n] != nil && by.watch.master != n }
+	lists := func(by *node) bool { return w.by.sees(by) && by.watch.known[n] != nil }
 	return n.follows != w.writer && slices.ContainsFunc(s.watchers, w.by.sees) && !slices.ContainsFunc(s.watchers, lists)
 }
 

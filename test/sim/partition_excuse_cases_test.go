@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -75,6 +76,13 @@ var excuseCases = map[string]excuseCase{
 		[]neighbour{
 			{"CopyIsDemanded", missingCopy, sentinels.demanding(1), steps(unlinkReplica, after(2, forgeGrant))},
 			{"OneOfTwoIsOnlySlow", missingCopy, sentinels.withReplicas(2), steps(freezeMember(2), after(3, slowReplica), after(3, forgeGrant))},
+		},
+	},
+	"ReplicaLooksLikeABackup": {
+		[]knownPartition{{"BesideABackup", cluster.where(backup).during(8), returnReplicaAtANewAddress}},
+		[]neighbour{
+			{"WithoutABackup", missingCopy, cluster, steps(returnReplicaAtANewAddress, after(6.9, steps(slowReplica, forgeGrant)))},
+			{"AddressIsTheSame", missingCopy, cluster.where(backup), steps(slowReplica, forgeGrant)},
 		},
 	},
 	"BackupFillsUp": {
@@ -272,7 +280,10 @@ var excuseCases = map[string]excuseCase{
 	},
 	"MasterCameBack": {
 		[]knownPartition{{"ClientKnowsOnlyOneServer", listed.unchecked().during(6), failOverAndBack}},
-		[]neighbour{{"ClientHasMoved", lateNotice, sentinels.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver))}},
+		[]neighbour{
+			{"ClientHasMoved", lateNotice, sentinels.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver))},
+			{"AddressHasMoved", lateNotice, oneAddress.behind(cutting), steps(unlinkReplica, forgeRenewal, after(0.2, failOver))},
+		},
 	},
 
 	"FailoverPause": {
@@ -329,7 +340,7 @@ var excuseCases = map[string]excuseCase{
 }
 
 func TestExcusesAreNeededAndNarrow(t *testing.T) {
-	require.Len(t, excuseCases, len(excuses))
+	require.Len(t, slices.Collect(maps.Keys(excuseCases)), len(excuses))
 	for i, e := range excuses {
 		cases := excuseCases[e.name]
 		require.NotEmpty(t, cases.needs, e.name)

@@ -91,6 +91,14 @@ var excuses = []excuse{
 		there := func(n *node) bool { return isThere(n, o.write.writer) }
 		return s.synced.Count() == 0 && o.write.isGrant && !slices.ContainsFunc(o.write.lacking, there)
 	}},
+	// A cluster's replica is back at an address that no scan has shown, so it passes for a backup.
+	// Beside a real backup, a write may not wait for it.
+	{"ReplicaLooksLikeABackup", "P394", []rule{missingCopy}, func(s *site, o objection) bool {
+		there := slices.DeleteFunc(slices.Clone(o.write.lacking), func(n *node) bool { return !isThere(n, o.write.writer) })
+		scanned := func(n *node) bool { return o.client.scanned[n.address()] }
+		return s.mode == config.ModeCluster && s.oddity == backup && s.synced.Count() == 0 &&
+			len(there) > 0 && !slices.ContainsFunc(there, scanned)
+	}},
 	// Followers that are never promoted fill up the demanded number, if all replicas have the write.
 	{"BackupFillsUp", "P128", []rule{missingCopy}, func(s *site, o objection) bool {
 		return len(o.write.lacking) == 0 && o.write.confirmations() >= s.synced.Count()
@@ -114,9 +122,11 @@ var excuses = []excuse{
 	{"ReplicaLeftEarlier", "P391", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters > 0 && o.write.copies > 0 && s.hasLeft(o.write, o.server)
 	}},
-	// Another replica has the write. This one has only just joined the master, or not at all.
+	// This replica has only just joined the master, or not at all. Another replica has the write, or a
+	// follower with priority 0 seems to be all that the master has.
 	{"ReplicaIsNotKnownYet", "P394", []rule{possiblePromotion}, func(s *site, o objection) bool {
-		return s.voters > 0 && o.write.copies > 0 && isNewAt(o.server, o.write.writer)
+		far := func(n *node) bool { return n.oddity == farReplica && n.follows == o.write.writer }
+		return s.voters > 0 && isNewAt(o.server, o.write.writer) && (o.write.copies > 0 || slices.ContainsFunc(s.members, far))
 	}},
 
 	// The same without voters.
@@ -182,9 +192,8 @@ var excuses = []excuse{
 		return s.hasOnlyRivals(o.write.writer)
 	}},
 
-	// No sentinel lists the servers that lack the write: SENTINEL RESET has removed a promoted
-	// replica, or a failover has not added the old master yet. So the client takes the other followers
-	// for all.
+	// SENTINEL RESET has made the sentinels forget each replica that lacks the write. So the client
+	// does not ask these replicas, and takes the other followers for all.
 	{"NoSentinelListsTheReplica", "P126", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, o objection) bool {
 		isListed := func(n *node) bool { return !s.isUnlisted(o.write, n) }
 		return len(o.write.lacking) > 0 && !slices.ContainsFunc(o.write.lacking, isListed) &&
@@ -215,10 +224,11 @@ var excuses = []excuse{
 	// The address has moved to a server that has never been a replica.
 	{"IndependentServer", "P122", []rule{twoOwners}, func(_ *site, o objection) bool { return o.gap == independent }},
 
-	// The client has stayed with one server, which was demoted and is promoted again. So the client
-	// has seen no new master.
+	// The client was already using this server before its promotion, as its old master or as the only
+	// server behind the address. So the client has seen no new master.
 	{"MasterCameBack", "P396", []rule{lateNotice}, func(s *site, o objection) bool {
-		return o.client.moved.Before(s.master.promoted)
+		m := s.master
+		return o.client.moved.Before(m.promoted) || s.front.isSticky() && m.offered.by(m.promoted.Add(-tick))
 	}},
 
 	// Why locks take longer than recoverWithin to work again.

@@ -100,6 +100,14 @@ func failOverWithTheBackup(s *site) {
 	s.follow(s.members[2], s.members[1])
 }
 
+// returnReplicaAtANewAddress restarts a cluster's replica without data. It has loaded its copy just
+// after a scan, and tells nobody of its new address until then.
+func returnReplicaAtANewAddress(s *site) {
+	replica := s.members[1]
+	s.restart(replica, comeback{after: tick, loads: 3300 * time.Millisecond, empty: true, pod: true})
+	s.later(tick, func() { s.attach(replica) })
+}
+
 // moveMasterUnheardBy restarts a cluster's master at a new address, where it can't reach n
 // replicas.
 func moveMasterUnheardBy(n int) func(*site) {
