@@ -98,15 +98,7 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	cutShort = timeIsOver && (w.refused || w.sharesEvidenceLocked())
 	switch {
 	case o.Result == Busy:
-		w.roundTrip = w.session.Now().Sub(o.Sent)
-		w.wokenForLastLook = false
-		if !w.behindOrphan() {
-			q.evidence.setTaken(w.session.Now())
-		} else if !q.evidence.taken() {
-			// Redis has replied, so any outage is over. But the refusal does not prove that another
-			// owner has the lock: a grant left by a failed call of this client may have caused it.
-			q.evidence.set(nil)
-		}
+		w.recordRefusalLocked(o.Sent)
 	case o.Result == Throttled:
 		if q.first == w && !q.evidence.taken() {
 			q.evidence.set(w.session.NoCredit(w.params.Key.Name))
@@ -119,6 +111,20 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	}
 	w.slowAt = 0
 	return cutShort
+}
+
+// recordRefusalLocked records that Redis has refused the attempt that was sent at that time.
+func (w *Waiter[C]) recordRefusalLocked(sent clock.Instant) {
+	now := w.session.Now()
+	w.roundTrip = now.Sub(sent)
+	w.wokenForLastLook = false
+	if e := &w.queue.evidence; !w.behindOrphan() {
+		e.setTaken(now)
+	} else if !e.taken() {
+		// Redis has replied, so any outage is over. But the refusal does not prove that another owner
+		// has the lock: a grant left by a failed call of this client may have caused it.
+		e.set(nil)
+	}
 }
 
 // readEvidence reports what the queue knows about its lock:

@@ -47,3 +47,22 @@ func TestWhichAttemptThatIsCutOffMeansBusy(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusalBeforeACallDoesNotExcuseItsAttempt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		qs := newQueues()
+		refused := join(t.Context(), qs)
+		refused.recordEvidence(Outcome{Result: Busy})
+		time.Sleep(time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), SlowReply/2)
+		defer cancel()
+		cutOff := join(ctx, qs)
+		defer cutOff.End()
+		refused.Leave(nil)
+		cutOff.beginRetry()
+		<-cutOff.Requests.Done()
+		require.False(t, cutOff.recordEvidence(Failure(fault.OfRequest(context.DeadlineExceeded))))
+		require.ErrorIs(t, cutOff.withOutage(context.DeadlineExceeded), fault.ErrUnavailable)
+	})
+}

@@ -72,8 +72,8 @@ func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
 		for way, p := range waysToGiveUp(time.Second) {
 			onStage(t, fmt.Sprint(trip, "/", way), func(s *stage) {
 				s.server.Delay(trip)
-				for i := range time.Duration(spells) {
-					s.at(i*period, func() {
+				for at := time.Duration(0); at < spells*period; at += period {
+					s.at(at, func() {
 						assert.NoError(s, redlatch.Run(s.Context(), plainLock(s.other), func(context.Context) error {
 							time.Sleep(spell)
 							return nil
@@ -169,20 +169,20 @@ func TestHolderReentersAndDowngradesAmongCallsThatGiveUp(t *testing.T) {
 			write := redlatchtest.Hold(s, lock.Write())
 			require.NoError(s, redlatchtest.Hold(s, rwlock.New(s.client, "warm-up").Read()).Unlock(s.Context()))
 			s.server.Delay(farAway)
-			var freed time.Duration
-			s.at(time.Second, func() {
-				for range 5 {
-					assert.NoError(s, redlatch.Run(write.Context(), lock.Write(), noWork, redlatch.WithWait(3*farAway)))
-				}
-				read, err := lock.Read().Lock(context.WithoutCancel(write.Context()), redlatch.WithWait(3*farAway))
-				assert.NoError(s, err)
-				assert.NoError(s, write.Unlock(s.Context()))
-				time.Sleep(time.Second)
-				freed = time.Since(s.began)
-				assert.NoError(s, read.Unlock(s.Context()))
-			})
 			const end = 8 * time.Second
-			served := s.lock(lock.Write(), steadily(20*msec, end, p)...)
+			crowd := make(chan []*arrival, 1)
+			s.at(0, func() { crowd <- s.lock(lock.Write(), steadily(20*msec, end, p)...) })
+			time.Sleep(time.Second)
+			for range 5 {
+				require.NoError(s, redlatch.Run(write.Context(), lock.Write(), noWork, redlatch.WithWait(3*farAway)))
+			}
+			read, err := lock.Read().Lock(context.WithoutCancel(write.Context()), redlatch.WithWait(3*farAway))
+			require.NoError(s, err)
+			require.NoError(s, write.Unlock(s.Context()))
+			time.Sleep(time.Second)
+			freed := time.Since(s.began)
+			require.NoError(s, read.Unlock(s.Context()))
+			served := <-crowd
 			require.Less(s, longestGap(served, freed, end), takenWithin)
 			require.Greater(s, served[0].got, freed)
 		})
@@ -228,7 +228,7 @@ func TestWaitersKeepTheirOrderWithoutTwoMisses(t *testing.T) {
 			s.server.Delay(trip)
 			served := s.lock(plainLock(s.client), append(early,
 				&arrival{name: "a", at: 360 * msec, patience: patience{wait: time.Minute}, work: time.Second},
-				&arrival{name: "b", at: 395 * msec, work: time.Second},
+				&arrival{name: "b", at: 420 * msec, work: time.Second},
 				&arrival{name: "c", at: 1500 * msec, patience: patience{wait: time.Minute}, work: time.Second},
 				&arrival{name: "d", at: 4 * time.Second, work: time.Second})...)
 			require.Equal(s, []string{"a", "b", "c", "d"}, namesOf(served))

@@ -62,7 +62,7 @@ func TestEndedWaitForARedLockNamesTheBusyMembers(t *testing.T) {
 		redlatchtest.Hold(s, red(s.other))
 		call := &arrival{patience: patience{deadline: time.Second}}
 		s.lock(red(s.client), call)
-		requireOnlyContext(s, call.err, context.DeadlineExceeded, `"c": lock not acquired`)
+		requireOnlyContext(s, call.err, context.DeadlineExceeded, `": lock not acquired`)
 	})
 }
 

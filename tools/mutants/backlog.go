@@ -31,7 +31,7 @@ var backlogRules = []rule{
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
-	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestWhichAttemptThatIsCutOffMeansBusy"},
+	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":      {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
 	"backlog: the grant of the waiter before is no other owner": {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
 	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
