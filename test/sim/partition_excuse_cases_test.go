@@ -223,9 +223,9 @@ var excuseCases = map[string]excuseCase{
 			restartMaster, failOver, after(6.5, forgeGrant))}},
 	},
 	"OldMasterRestartsTwice": {
-		[]knownPartition{{"ReplicaCopiesItInBetween", lateAddress(keeping).withReplicas(2).during(10), steps(
-			restartMaster, after(0.7, func(s *site) { s.attach(s.members[1]) }), after(0.9, steps(restartMaster, promoteReplica, crownReplica)))}},
+		[]knownPartition{{"ReplicaCopiesItInBetween", lateAddress(keeping).withReplicas(2).during(50), restartMasterTwice}},
 		[]neighbour{
+			{"AddressHasMovedLongAgo", knownFailover, lateAddress(keeping).withReplicas(2).during(50), steps(restartMasterTwice, after(47.5, forgeGrant))},
 			{"OnlyOnce", knownFailover, lateAddress(keeping), steps(restartMaster, failOver, after(6.5, forgeGrant))},
 			{"WithoutAFailover", locksStop, lateAddress(keeping).during(12), steps(restartMaster, after(0.5, restartMaster), stopLocking)},
 		},

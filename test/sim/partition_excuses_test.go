@@ -61,8 +61,8 @@ type objection struct {
 // excuse is a promise that Redlatch does not make.
 type excuse struct {
 	name string
-	// promise is the id under which guarantees.md or two-owners.md admits the case. Its row is in
-	// docs/contributing/promises.md.
+	// promise is the id under which guarantees.md or two-owners.md admits the case, or refers to the
+	// rare cases for it. Its row is in docs/contributing/promises.md.
 	promise string
 	lifts   []rule
 	when    func(s *site, o objection) bool
@@ -178,22 +178,25 @@ var excuses = []excuse{
 	{"OldMasterRestarts", "P393", []rule{knownFailover}, func(_ *site, o objection) bool {
 		return o.write.writer.outranks != nil
 	}},
-	// The old master has restarted twice. A replica that has copied it in between is no successor of
-	// the process that the client knew, so the client stays at the old master for a while.
+	// The old master has restarted twice. A replica that has copied it in between is no successor
+	// of the process that the client knew, so the client stays at the old master until its checks
+	// have met only the new master for 30 s. The first check and the last can each come one
+	// interval late.
 	{"OldMasterRestartsTwice", "P393", []rule{knownFailover, oldMaster, locksStop}, func(s *site, o objection) bool {
 		at := o.client.uses.node
 		if o.write != nil {
 			at = o.write.writer
 		}
-		return at != nil && at != s.master && at.follows == nil && at.restarts >= 2
+		return at != nil && at != s.master && at.follows == nil && at.restarts >= 2 &&
+			!s.master.alone.lasts(offeredAloneFor+2*config.DefaultDNSMonitoringInterval+recoverWithin)
 	}},
 	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
 	{"TwoReplicasArePromoted", "P127", []rule{knownFailover}, func(s *site, o objection) bool {
 		return s.hasOnlyRivals(o.write.writer)
 	}},
 
-	// SENTINEL RESET has made the sentinels forget each replica that lacks the write. So the client
-	// does not ask these replicas, and takes the other followers for all.
+	// No sentinel lists any replica that lacks the write, as after SENTINEL RESET or just after a
+	// failover. So the client does not ask these replicas, and takes the other followers for all.
 	{"NoSentinelListsTheReplica", "P126", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, o objection) bool {
 		isListed := func(n *node) bool { return !s.isUnlisted(o.write, n) }
 		return len(o.write.lacking) > 0 && !slices.ContainsFunc(o.write.lacking, isListed) &&

@@ -145,6 +145,13 @@ func promoteBoth(follows bool) func(*site) {
 	}
 }
 
+// restartMasterTwice lets the replica copy the master between two restarts, and then promotes it.
+func restartMasterTwice(s *site) {
+	restartMaster(s)
+	after(0.7, func(s *site) { s.attach(s.members[1]) })(s)
+	after(0.9, steps(restartMaster, promoteReplica, crownReplica))(s)
+}
+
 func restartReplicaAsMaster(s *site) {
 	s.restart(s.members[1], comeback{after: tick, toldAfter: forGood})
 }
