@@ -151,8 +151,13 @@ var excuseCases = map[string]excuseCase{
 		},
 	},
 	"PauseIsOver": {
-		[]knownPartition{{"AddressMovesLate", oneAddress.during(8), failOver}},
+		[]knownPartition{
+			{"AddressMovesLate", oneAddress.during(8), failOver},
+			{"OtherReplicaFollowsTheNewMaster", oneAddress.withReplicas(2).during(8), failOverWithTheOtherReplica},
+		},
 		[]neighbour{
+			{"OtherReplicaHasJustMoved", possiblePromotion, oneAddress.withReplicas(2), steps(
+				unlinkReplica, after(2, failOverWithTheOtherReplica), after(7, forgeGrant))},
 			{"PauseIsNearlyOver", possiblePromotion, oneAddress, steps(failOver, after(5.5, forgeGrant))},
 			{"WithVoters", possiblePromotion, sentinels, steps(strandWithOneVoter, after(7, forgeGrant))},
 		},
@@ -294,8 +299,12 @@ var excuseCases = map[string]excuseCase{
 		},
 	},
 	"RequestMustTimeOut": {
-		[]knownPartition{known("ClientOpensJustBeforeAClusterFailsOver")},
+		[]knownPartition{
+			known("ClientOpensJustBeforeAClusterFailsOver"),
+			{"RenewalWaitsForAReplica", cluster.withReplicas(3).demanding(1).during(7), silenceMasterDuringAWait},
+		},
 		[]neighbour{
+			{"HoldWasAtTheNewMaster", lostHold, cluster, steps(freezeMember(0), failOver, after(5, forgeLoss))},
 			{"RequestHasTimedOut", locksStop, cluster.during(7.5), steps(stopLocking, freezeMember(0), failOver)},
 			{"MasterIsTheSame", locksStop, cluster.during(3.5), steps(freezeMember(1), stopLocking)},
 		},

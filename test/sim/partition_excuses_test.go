@@ -51,7 +51,8 @@ const (
 type objection struct {
 	rule   rule
 	client *service
-	write  *write // for the rules on writes
+	write  *write   // for the rules on writes
+	hold   *trusted // for lostHold
 	// server is the replica that lacks the write for possiblePromotion, and the server that the client
 	// has moved to for masterLeft.
 	server *node
@@ -135,9 +136,11 @@ var excuses = []excuse{
 	{"RenewalWithoutVoters", "P123", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters == 0 && !o.write.isGrant
 	}},
-	// The replica has been missing for the whole failover pause.
+	// The replica has been missing for the whole failover pause, or has followed another master.
 	{"PauseIsOver", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
-		return s.voters == 0 && o.server.missing.lasts(failoverPause-tick)
+		wasThere := o.write.writer.stayOf(o.server).wasThere
+		return s.voters == 0 &&
+			(o.server.missing.lasts(failoverPause-tick) || !wasThere.IsZero() && time.Since(wasThere) >= failoverPause)
 	}},
 	// The client reaches each server by itself, and the replica has answered since it went missing.
 	{"ReplicaHasAnswered", "P78", []rule{possiblePromotion}, func(s *site, o objection) bool {
@@ -241,9 +244,11 @@ var excuses = []excuse{
 		justStopped := o.rule == locksStop && time.Since(o.client.lastLock) <= s.longestStall()
 		return s.voters == 0 && (justStopped || !s.isCalm(o.client, s.longestStall()))
 	}},
-	// A cluster is scanned seldom, so a client looks for a new master when a request times out.
+	// A cluster is scanned seldom, so a client looks for a new master when a request times out. A
+	// renewal that waits at the old master must time out too, even if other calls have moved on.
 	{"RequestMustTimeOut", "P395", []rule{locksStop, lostHold}, func(s *site, o objection) bool {
-		return s.awaitsTimeout(o.client) && !s.isCalm(o.client, recoverWithin+config.DefaultTimeout)
+		leftBehind := o.rule == lostHold && s.mode == config.ModeCluster && o.hold.writer != s.master
+		return (s.awaitsTimeout(o.client) || leftBehind) && !s.isCalm(o.client, recoverWithin+config.DefaultTimeout)
 	}},
 	// A cluster's master has restarted at a new address, and half of the other nodes have not heard of
 	// it.

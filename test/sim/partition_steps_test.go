@@ -119,6 +119,22 @@ func moveMasterUnheardBy(n int) func(*site) {
 	}
 }
 
+// failOverWithTheOtherReplica promotes the replica, and lets member 2 follow it. The old master
+// goes on.
+func failOverWithTheOtherReplica(s *site) {
+	promoteReplica(s)
+	crownReplica(s)
+	s.follow(s.members[2], s.members[1])
+}
+
+// silenceMasterDuringAWait cuts the client off from a cluster's master while a renewal waits there
+// for member 3. The replica then takes over.
+func silenceMasterDuringAWait(s *site) {
+	after(0.1, freezeMember(3))(s)
+	after(0.8, func(s *site) { s.bar([]party{s.services[0]}, []party{s.master}, silently, forGood) })(s)
+	after(1.3, func(s *site) { s.takeOver(s.members[1]) })(s)
+}
+
 // failOverAndBack promotes the replica for a moment, after it has missed the writes of a second.
 func failOverAndBack(s *site) {
 	first, second := s.members[0], s.members[1]
@@ -221,10 +237,10 @@ func (s *site) forge(at *node, isGrant bool) {
 
 func deleteForgedLock(s *site) { _, _ = s.master.server.Do("DEL", s.tagOf(0)+"forged") }
 
-// forgeLoss reports the loss of a renewed hold.
+// forgeLoss reports the loss of a hold that was renewed at the newest master.
 func forgeLoss(s *site) {
 	t := newTrusted(s.services[0], "forged")
-	t.over, t.lost = true, redlatch.ErrLost
+	t.over, t.lost, t.writer = true, redlatch.ErrLost, s.master
 	s.locked(func() { s.holds, s.forgery = append(s.holds, t), t.key })
 }
 
