@@ -186,11 +186,12 @@ var excuses = []excuse{
 	// have met only the new master for 30 s. The first check and the last can each come one
 	// interval late.
 	{"OldMasterRestartsTwice", "P393", []rule{knownFailover, oldMaster, locksStop}, func(s *site, o objection) bool {
-		at := o.client.uses.node
+		at := []*node{o.client.uses.node, o.client.lastMaster} // these differ while the client moves
 		if o.write != nil {
-			at = o.write.writer
+			at = []*node{o.write.writer}
 		}
-		return at != nil && at != s.master && at.follows == nil && at.restarts >= 2 &&
+		restarted := func(n *node) bool { return n != nil && n != s.master && n.follows == nil && n.restarts >= 2 }
+		return slices.ContainsFunc(at, restarted) &&
 			!s.master.alone.lasts(offeredAloneFor+2*config.DefaultDNSMonitoringInterval+recoverWithin)
 	}},
 	// Two replicas were promoted without voters, and the later one has never followed the earlier one.
