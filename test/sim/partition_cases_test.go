@@ -201,6 +201,9 @@ var knownPartitions = []knownPartition{
 	{"ClientOpensJustBeforeAClusterFailsOver", shape{mode: config.ModeCluster, voters: 3, downAfter: 30 * time.Second, lasts: 8 * time.Second},
 		(*site).openBeforeATakeOver},
 	{"DemotedMasterRestartsBeforeTheAddressMoves", lateAddress(cutting).during(37), restartDemotedMaster(4 * time.Second)},
+	// The client moves to the second master, where the failover pause lets it get no lock.
+	{"ReplicaRestartsAsAMasterWhileTheMasterIsAway", lateAddress(naming).withReplicas(2).during(10),
+		steps(func(s *site) { s.cutOff(byRefusal, 6600*time.Millisecond, s.master) }, after(3.5, restartReplicaAsMaster))},
 }
 
 // strand cuts off the master and the clients, with some others.

@@ -23,7 +23,7 @@ type sight struct {
 	rivalStood  time.Time // when such a word last was younger than the failover pause
 	misdirected time.Time // when half of the nodes that it sees last named an old address of the master
 	served      since     // it reaches a backed master
-	arrived     since     // it reaches the newest master, and has got its last lock there
+	arrived     since     // it reaches the newest master, has got its last lock there, and has not left
 
 	atMaster since            // the master works, and the client reaches it through the front
 	crowned  *memredis.Server // the master's process at the last tick
