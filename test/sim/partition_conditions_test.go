@@ -140,8 +140,12 @@ func (s *site) voterNamesASuccessor(v *service, old *node) bool {
 }
 
 // isUnlisted says whether a server does not follow the master, and the client reaches sentinels, of
-// which none lists that server.
+// which none lists that server. Nor does anybody list an unannounced replica that has lost its
+// master before the client opened.
 func (s *site) isUnlisted(w *write, n *node) bool {
+	if n.oddity == unannounced && n.stream == nil && !w.by.openedBeforeLossOf(n) {
+		return true
+	}
 	lists := func(by *node) bool { return w.by.sees(by) && by.watch.known[n] != nil }
 	return n.follows != w.writer && slices.ContainsFunc(s.watchers, w.by.sees) && !slices.ContainsFunc(s.watchers, lists)
 }

@@ -246,8 +246,11 @@ var excuseCases = map[string]excuseCase{
 			{"AllAreReset", sentinels.during(5), after(1, steps(promoteReplica, resetSentinels(3)))},
 			{"BackupFillsUp", sentinels.withReplicas(2).where(farReplica).demanding(2).during(8), steps(
 				promoteReplica, resetSentinels(3), after(1, openClient))},
+			{"UnannouncedReplicaHasLeft", sentinels.withReplicas(2).where(unannounced).during(4), steps(leaveUnannounced, after(1, openClient))},
 		},
 		[]neighbour{
+			{"ClientHasMetTheUnannouncedReplica", possiblePromotion, sentinels.withReplicas(2).where(unannounced), steps(
+				leaveUnannounced, after(1, forgeGrant))},
 			{"OneRemembers", knownFailover, sentinels, after(1, steps(promoteReplica, resetSentinels(2), after(3.5, forgeGrant)))},
 			{"CopyIsDemanded", missingCopy, sentinels.demanding(1), steps(promoteReplica, resetSentinels(3), after(1, forgeGrant))},
 			{"ReplicaStillFollows", possiblePromotion, sentinels, steps(strandWithOneVoter, resetSentinels(3), after(1, forgeGrant))},

@@ -199,8 +199,9 @@ var excuses = []excuse{
 		return s.hasOnlyRivals(o.write.writer)
 	}},
 
-	// No sentinel lists any replica that lacks the write, as after SENTINEL RESET or just after a
-	// failover. So the client does not ask these replicas, and takes the other followers for all.
+	// No sentinel lists any replica that lacks the write, as after SENTINEL RESET, just after a
+	// failover, or if that replica is not announced. So the client does not ask these replicas, and
+	// takes the other followers for all.
 	{"NoSentinelListsTheReplica", "P126", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, o objection) bool {
 		isListed := func(n *node) bool { return !s.isUnlisted(o.write, n) }
 		return len(o.write.lacking) > 0 && !slices.ContainsFunc(o.write.lacking, isListed) &&

@@ -42,6 +42,15 @@ func strandWithTheReplica(s *site) {
 	s.cutOff(byRefusal, forGood, s.master, s.members[1], s.services[0])
 }
 
+// leaveUnannounced cuts the master off from the replica and from most sentinels. The clients that
+// are open, and those that open later, still reach the master and the first sentinel.
+func leaveUnannounced(s *site) {
+	near := []party{s.master, s.members[2], s.watchers[0]}
+	far := []party{s.members[1], s.watchers[1], s.watchers[2]}
+	s.bar(near, far, byRefusal, forGood)
+	s.bar(far, near, byRefusal, forGood)
+}
+
 func freezeMember(i int) func(*site) {
 	return func(s *site) { s.freeze(s.members[i], forGood) }
 }
