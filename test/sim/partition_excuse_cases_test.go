@@ -45,6 +45,7 @@ func (s shape) during(seconds float64) shape {
 	return s
 }
 func (s shape) withReplicas(n int) shape        { s.replicas = n; return s }
+func (s shape) withVoters(n int) shape          { s.voters = n; return s }
 func (s shape) demanding(n int) shape           { s.synced = config.SyncedSlavesAtLeast(n); return s }
 func (s shape) unchecked() shape                { s.synced = config.SyncedSlavesOff; return s }
 func (s shape) where(o oddity) shape            { s.oddity = o; return s }
@@ -82,6 +83,8 @@ var excuseCases = map[string]excuseCase{
 		[]knownPartition{{"BesideABackup", cluster.where(backup).during(8), returnReplicaAtANewAddress}},
 		[]neighbour{
 			{"WithoutABackup", missingCopy, cluster, steps(returnReplicaAtANewAddress, after(6.9, steps(slowReplica, forgeGrant)))},
+			{"LargeClusterHasHeardOfIt", missingCopy, cluster.withVoters(7).where(backup).during(12), steps(
+				returnReplicaAtANewAddress, after(10, steps(slowReplica, forgeGrant)))},
 			{"AddressIsTheSame", missingCopy, cluster.where(backup), steps(slowReplica, forgeGrant)},
 		},
 	},

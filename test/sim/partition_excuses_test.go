@@ -96,7 +96,7 @@ var excuses = []excuse{
 	// Beside a real backup, a write may not wait for it.
 	{"ReplicaLooksLikeABackup", "P394", []rule{missingCopy}, func(s *site, o objection) bool {
 		there := slices.DeleteFunc(slices.Clone(o.write.lacking), func(n *node) bool { return !isThere(n, o.write.writer) })
-		scanned := func(n *node) bool { return o.client.scanned[n.address()] }
+		scanned := func(n *node) bool { return o.client.scanned[n.address()] && time.Since(n.overlooked) > scanEvery+tick }
 		return s.mode == config.ModeCluster && s.oddity == backup && s.synced.Count() == 0 &&
 			len(there) > 0 && !slices.ContainsFunc(there, scanned)
 	}},

@@ -100,6 +100,17 @@ func (s *site) noteScans(v *service) {
 	}
 }
 
+// mastersPerScan is how many masters of a large cluster a scan asks.
+const mastersPerScan = 5
+
+// scanMayMiss says whether all masters that a scan draws can have an old address for a node.
+func (s *site) scanMayMiss(n *node) bool {
+	stale := func(by *node) bool {
+		return by.bus != nil && by.follows == nil && by.bus.peers[n] != nil && by.bus.peers[n].address != n.address()
+	}
+	return count(s.nodes, stale) >= mastersPerScan
+}
+
 // notePriorities notes which followers of the newest master the sentinels report with priority 0.
 func (s *site) notePriorities(v *service) {
 	for _, n := range s.members {
