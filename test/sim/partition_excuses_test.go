@@ -205,7 +205,8 @@ var excuses = []excuse{
 	{"NoSentinelListsTheReplica", "P126", []rule{missingCopy, possiblePromotion, knownFailover}, func(s *site, o objection) bool {
 		isListed := func(n *node) bool { return !s.isUnlisted(o.write, n) }
 		return len(o.write.lacking) > 0 && !slices.ContainsFunc(o.write.lacking, isListed) &&
-			o.write.confirmations() >= s.synced.Count() && !s.voterNamesASuccessor(o.client, o.write.writer)
+			o.write.confirmations() >= s.synced.Count() &&
+			(o.rule != knownFailover || !s.voterNamesASuccessor(o.client, o.write.writer))
 	}},
 
 	// WAIT returns only a number, so another follower can hide that a replica is missing.
