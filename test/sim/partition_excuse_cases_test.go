@@ -89,7 +89,11 @@ var excuseCases = map[string]excuseCase{
 		},
 	},
 	"BackupFillsUp": {
-		[]knownPartition{{"ReplicaAndBackupAreDemanded", cluster.where(backup).demanding(2).during(1), steps()}},
+		[]knownPartition{
+			{"ReplicaAndBackupAreDemanded", cluster.where(backup).demanding(2).during(1), steps()},
+			{"OldMasterIsDead", shape{mode: config.ModeCluster, voters: 3}.withReplicas(2).where(backup).demanding(2).during(12), steps(
+				failOverWithTheBackup, func(s *site) { s.follow(s.members[3], s.members[1]) })},
+		},
 		[]neighbour{
 			{"BackupLacksIt", missingCopy, cluster.where(backup).demanding(2), steps(freezeMember(2), forgeGrant)},
 			{"ReplicaLacksIt", missingCopy, cluster.where(backup).demanding(1), steps(unlinkReplica, forgeGrant)},

@@ -100,9 +100,14 @@ var excuses = []excuse{
 		return s.mode == config.ModeCluster && s.oddity == backup && s.synced.Count() == 0 &&
 			len(there) > 0 && !slices.ContainsFunc(there, scanned)
 	}},
-	// Followers that are never promoted fill up the demanded number, if all replicas have the write.
+	// Followers that are never promoted fill up the demanded number, if all replicas have the
+	// write. In a cluster, a node that has never followed this master is none of its replicas.
 	{"BackupFillsUp", "P128", []rule{missingCopy}, func(s *site, o objection) bool {
-		return len(o.write.lacking) == 0 && o.write.confirmations() >= s.synced.Count()
+		w := o.write
+		isReplica := func(n *node) bool {
+			return s.mode != config.ModeCluster || w.copies == 0 || n.follows == w.writer || w.writer.wasCopiedBy(n)
+		}
+		return !slices.ContainsFunc(w.lacking, isReplica) && w.confirmations() >= s.synced.Count()
 	}},
 	// Such a follower counts as a copy where the client can't tell it from a replica.
 	{"BackupCountsAsCopy", "P128", []rule{missingCopy}, func(s *site, o objection) bool {
