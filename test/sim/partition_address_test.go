@@ -156,7 +156,9 @@ func (s *site) lookThroughFront(v *service) {
 	for _, n := range s.members {
 		v.known[n.address()] = s.frontLeadsTo(n)
 		// Checks of the address overtake a dial that hangs, but only at a master that has had a replica.
-		waitsForDial := s.front == spreading || s.front.isSticky() && len(n.followers) == 0
+		// Behind a name, the search for a master that has restarted waits for the silent hosts.
+		searches := s.front == naming && v.uses.node != nil && v.uses.process != v.uses.node.server
+		waitsForDial := s.front == spreading || s.front.isSticky() && len(n.followers) == 0 || searches
 		if waitsForDial && s.frontLeadsTo(n) && !s.reaches(v, n) && !s.refused(v, n) {
 			v.mayHang = time.Now()
 		}

@@ -13,15 +13,19 @@ import (
 func isThere(n, master *node) bool { return n.follows == master && n.missing.IsZero() }
 
 // backupsPassForReplicas says whether nobody tells the client which followers can be promoted. That
-// is so without voters, and until the sentinels have reported a priority of 0. A cluster has two
-// such cases:
+// is so without voters, until the client has read a list with a backup that has just connected, and
+// until the sentinels have reported a priority of 0. A cluster has two such cases:
 //
 //   - The master's view of the cluster has no replica of its own, to compare its followers with.
 //   - The client has never found a replica in the master's list. A backup in that list looks like
 //     this replica behind a NAT, until a scan shows that the master suspects the replica.
 func (s *site) backupsPassForReplicas(w *write) bool {
+	isNew := func(n *node) bool {
+		stay := w.writer.stayOf(n)
+		return w.written.Sub(latest(stay.began, stay.joined)) <= scanEvery
+	}
 	switch {
-	case s.voters == 0:
+	case s.voters == 0, slices.ContainsFunc(w.backups, isNew):
 		return true
 	case s.mode == config.ModeSentinel:
 		return slices.ContainsFunc(w.backups, func(n *node) bool { return !w.by.knowsPriority(w.writer, n) })
@@ -37,13 +41,14 @@ func (s *site) backupsPassForReplicas(w *write) bool {
 
 // missingSince is when a replica went missing at the master of the write. That time is still to
 // come for a replica that is there, and long ago for one that has never been there. If another
-// follower has gone just before, one WAIT can show both losses, so the earlier time counts.
+// follower has gone just before, one WAIT can wait for that follower and show both losses, so the
+// start of that WAIT counts.
 func (w *write) missingSince(n *node) time.Time {
 	own := w.writer.stayOf(n).wasThere
 	first := own
 	for _, other := range w.writer.followers {
-		if own.Sub(other.wasThere) <= longestWait {
-			first = earliest(first, other.wasThere)
+		if own.Sub(other.wasThere) <= backedFor {
+			first = earliest(first, latest(other.wasThere, own.Add(-longestWait)))
 		}
 	}
 	return first.Add(tick)
@@ -141,9 +146,9 @@ func (s *site) voterNamesASuccessor(v *service, old *node) bool {
 
 // isUnlisted says whether a server does not follow the master, and the client reaches sentinels, of
 // which none lists that server. Nor does anybody list an unannounced replica that has lost its
-// master before the client opened.
+// master before the client's first write there.
 func (s *site) isUnlisted(w *write, n *node) bool {
-	if n.oddity == unannounced && n.stream == nil && !w.by.openedBeforeLossOf(n) {
+	if n.oddity == unannounced && n.stream == nil && !w.by.met[[2]string{w.writer.address(), n.address()}] {
 		return true
 	}
 	lists := func(by *node) bool { return w.by.sees(by) && by.watch.known[n] != nil }

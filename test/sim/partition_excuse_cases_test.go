@@ -103,6 +103,7 @@ var excuseCases = map[string]excuseCase{
 		[]knownPartition{
 			known("BackupLeavesAfterItsAcknowledgement"),
 			{"SentinelsDoNotKnowThePriorityYet", sentinels.demanding(1).during(3), replaceReplicaByAFarOne},
+			{"BackupHasJustConnected", cluster.during(2), steps(slowReplica, after(0.5, addBackup))},
 			{"NewMasterOfAClusterHasOnlyABackup", cluster.where(backup).demanding(1).during(7), failOverWithTheBackup},
 		},
 		[]neighbour{
@@ -114,6 +115,7 @@ var excuseCases = map[string]excuseCase{
 			}},
 			{"TwoAreDemanded", missingCopy, listed.where(backup).demanding(2), steps(unlinkReplica, forgeGrant)},
 			{"SentinelsHaveReportedThePriority", missingCopy, sentinels.where(farReplica).demanding(1), after(5, steps(unlinkReplica, forgeGrant))},
+			{"BackupHasConnectedEarlier", missingCopy, cluster, steps(addBackup, after(5.5, steps(slowReplica, forgeGrant)))},
 			{"ClusterHasShownItsReplica", missingCopy, cluster.where(backup).demanding(1), steps(unlinkReplica, forgeGrant)},
 		},
 	},
@@ -124,7 +126,7 @@ var excuseCases = map[string]excuseCase{
 			{"VotesPredateTheLoss", possiblePromotion, sentinels, steps(strandWithOneVoter, after(0.5, forgeGrant))},
 			{"VotesAreOld", possiblePromotion, sentinels, steps(unlinkReplica, after(2, strandWithOneVoter), after(5.3, forgeGrant))},
 			{"VotesPredateTheSecondLoss", possiblePromotion, sentinels.withReplicas(2),
-				steps(unlinkReplica, after(2, strandWithOneVoter), after(2.5, forgeGrant))},
+				steps(unlinkReplica, after(4, strandWithOneVoter), after(4.5, forgeGrant))},
 		},
 	},
 	"MasterBacksItself": {
@@ -170,7 +172,10 @@ var excuseCases = map[string]excuseCase{
 		},
 	},
 	"ReplicaHasAnswered": {
-		[]knownPartition{{"ReplicaLeaves", listed.during(2), unlinkReplica}},
+		[]knownPartition{
+			{"ReplicaLeaves", listed.during(2), unlinkReplica},
+			{"ReplicaRefusesAndFallsSilent", shape{mode: config.ModeReplicated}.withLease(time.Second).during(6), refuseDuringASilence},
+		},
 		[]neighbour{
 			{"ReplicaIsSilent", possiblePromotion, listed, steps(freezeMember(1), after(1, forgeGrant))},
 			{"BehindOneName", possiblePromotion, oneAddress.behind(naming), steps(unlinkReplica, after(1, forgeGrant))},
@@ -253,6 +258,7 @@ var excuseCases = map[string]excuseCase{
 			{"AllAreReset", sentinels.during(5), after(1, steps(promoteReplica, resetSentinels(3)))},
 			{"BackupFillsUp", sentinels.withReplicas(2).where(farReplica).demanding(2).during(8), steps(
 				promoteReplica, resetSentinels(3), after(1, openClient))},
+			{"UnannouncedReplicaLeavesBeforeTheFirstLock", sentinels.where(unannounced).during(2), steps(openClient, after(0.2, unlinkReplica))},
 			{"UnannouncedReplicaHasLeft", sentinels.withReplicas(2).where(unannounced).during(4), steps(leaveUnannounced, after(1, openClient))},
 		},
 		[]neighbour{

@@ -238,11 +238,14 @@ var excuses = []excuse{
 	// The address has moved to a server that has never been a replica.
 	{"IndependentServer", "P122", []rule{twoOwners}, func(_ *site, o objection) bool { return o.gap == independent }},
 
-	// The client was already using this server before its promotion, as its old master or as the only
-	// server behind the address. So the client has seen no new master.
+	// The client was already using this server before its promotion, as its old master or as the
+	// only server behind the address. Or a cluster's other master has lasted so briefly that no
+	// scan need have shown it. So the client has seen no new master.
 	{"MasterCameBack", "P396", []rule{lateNotice}, func(s *site, o objection) bool {
 		m := s.master
-		return o.client.moved.Before(m.promoted) || s.front.isSticky() && m.offered.by(m.promoted.Add(-tick))
+		brief := func(n *node) bool { return n.promoted.Before(m.promoted) && m.promoted.Sub(n.promoted) < time.Second }
+		return s.mode == config.ModeCluster && slices.ContainsFunc(s.members, brief) ||
+			o.client.moved.Before(m.promoted) || s.front.isSticky() && m.offered.by(m.promoted.Add(-tick))
 	}},
 
 	// Why locks take longer than recoverWithin to work again.

@@ -64,7 +64,7 @@ func (s *site) look(v *service) {
 		if v.reached[n] == nil {
 			v.reached[n], v.warned[n] = new(since), new(since)
 		}
-		if v.sees(n) || s.refused(v, n) {
+		if v.sees(n) || s.refused(v, n) || s.refusalOutlastsSilence(v, n) {
 			v.answered[n] = time.Now()
 			delete(v.rival, n)
 		}

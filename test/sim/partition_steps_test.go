@@ -35,6 +35,7 @@ func crownReplica(s *site)       { s.crown(s.members[1]) }
 func restartMaster(s *site)      { s.restart(s.master, comeback{after: tick}) }
 func openClient(s *site)         { s.addService(tick) }
 func addReplica(s *site)         { s.attach(s.addServer(0, s.master, "")) }
+func addBackup(s *site)          { s.attach(s.addServer(0, s.master, backup)) }
 func replaceReplica(s *site)     { s.restart(s.members[1], comeback{after: tick, pod: true}) }
 
 // strandWithTheReplica closes the connections, so that the master lists no other replica.
@@ -76,6 +77,15 @@ func resetSentinels(n int) func(*site) {
 			s.forget(sentinel)
 		}
 	}
+}
+
+// refuseDuringASilence cuts the client off for 4 s. Meanwhile the replica refuses all connections,
+// and then falls silent for the client.
+func refuseDuringASilence(s *site) {
+	client, replica := s.services[0], s.members[1]
+	after(0.3, func(s *site) { s.cutOff(silently, 4*time.Second, client) })(s)
+	after(0.5, func(s *site) { s.cutOff(byRefusal, forGood, replica) })(s)
+	after(0.9, func(s *site) { s.bar([]party{client}, []party{replica}, silently, forGood) })(s)
 }
 
 // turnReplica makes the replica follow another server.
