@@ -13,8 +13,8 @@ import (
 func isThere(n, master *node) bool { return n.follows == master && n.missing.IsZero() }
 
 // backupsPassForReplicas says whether nobody tells the client which followers can be promoted. That
-// is so without voters, until the client has read a list with a backup that has just connected, and
-// until the sentinels have reported a priority of 0. A cluster has two such cases:
+// is always so without voters. With voters, it is so for a backup that has just connected, and
+// until the sentinels have reported a priority of 0. A cluster has two further cases:
 //
 //   - The master's view of the cluster has no replica of its own, to compare its followers with.
 //   - The client has never found a replica in the master's list. A backup in that list looks like

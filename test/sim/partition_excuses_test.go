@@ -141,7 +141,7 @@ var excuses = []excuse{
 	{"RenewalWithoutVoters", "P123", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		return s.voters == 0 && !o.write.isGrant
 	}},
-	// The replica has been missing for the whole failover pause, or has followed another master.
+	// For the whole failover pause, the replica has been missing or has followed another master.
 	{"PauseIsOver", "P126", []rule{possiblePromotion}, func(s *site, o objection) bool {
 		wasThere := o.write.writer.stayOf(o.server).wasThere
 		return s.voters == 0 &&
