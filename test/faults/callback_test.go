@@ -13,6 +13,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/fairlock"
+	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -131,9 +132,9 @@ func TestWaiterWithTheLongestWaitLeavesTheQueueAfterAnOutage(t *testing.T) {
 		time.Sleep(time.Minute)
 		server.Up()
 		time.Sleep(time.Minute)
-		// An attempt can have met the cut connection. Its latch lives for a minute from the settling.
+		// An attempt can have met the cut connection. Its tombstone lives from the settling on.
 		require.Equal(t, []string{"a"}, fixture.Locks(server.Keys()))
-		time.Sleep(time.Minute)
+		time.Sleep(lifetime.TombstoneTTL)
 		require.Equal(t, []string{"a"}, server.Keys())
 	})
 }
