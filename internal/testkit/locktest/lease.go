@@ -137,7 +137,8 @@ var timedLeasePromises = []promise{
 		s.Release(next)
 		s.ErrorIs(hold.Unlock(context.Background()), redlatch.ErrLost)
 		for lost := false; !lost; {
-			event := <-seen // the loss comes, since Lost has told of it
+			s.Until(func() bool { return len(seen) > 0 }, "the event of the loss")
+			event := <-seen
 			s.NotEqual(redlatch.EventRenewed, event.Kind)
 			lost = event.Kind == redlatch.EventLost
 		}

@@ -79,7 +79,7 @@ var waitPromises = []promise{
 			calls = append(calls, s.Queue(s.rival(s.process(fixture.NoFallbackPoll))))
 		}
 		s.Release(rival)
-		ended := make(chan *fixture.Call)
+		ended := make(chan *fixture.Call, processes)
 		for _, c := range calls {
 			go func() {
 				<-c.Done
@@ -87,6 +87,7 @@ var waitPromises = []promise{
 			}()
 		}
 		for range processes {
+			s.Until(func() bool { return len(ended) > 0 }, "the next waiter's grant")
 			c := <-ended
 			s.Release(c.Succeeds())
 		}
@@ -102,14 +103,16 @@ var waitPromises = []promise{
 				fixture.AwaitGrace()
 				rival := s.Take(s.rival(here))
 				waiter := s.Queue(s.lock(there))
+				// A multi-lock that uses one script polls at first, and subscribes only if the lock
+				// stays busy.
+				if s.wiring.Listens {
+					s.Until(func() bool { return len(s.deployment.Channels(s.T)) > 0 }, "the waiter's subscription")
+				}
 				s.Release(rival)
 				s.Release(waiter.Succeeds())
 			}
 		}
 		rounds(2)
-		for s.wiring.Listens && len(s.deployment.Channels(s.T)) == 0 {
-			rounds(1) // until a waiter had to wait for long enough to subscribe
-		}
 		stats := s.sends(func() { rounds(10) })
 		first := int64(0)
 		if s.wiring.Composed {
