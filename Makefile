@@ -53,7 +53,7 @@ tested = mkdir -p $(BUILD); status=0; record=$(abspath $(BUILD))/$(2).json; rm -
 .PHONY: help setup test test-all test-smoke build-race test-rest test-quick test-root \
 	test-fleets test-failover-race check check-gofmt check-tidy check-comments check-vet \
 	check-contract check-lua test-tools test-modules linter lint-go lint fmt cover demo tool-views \
-	test-views api docs example scripts help-all test-suites test-last-release check-source
+	test-views api docs example scripts help-all test-suites test-last-release check-source build-plain
 
 MAIN := demo test test-quick test-all lint fmt docs help-all
 
@@ -85,13 +85,16 @@ test-smoke:
 build-race:
 	@go list -race -export -deps ./... >/dev/null
 
-test-rest: check example build-race linter test-suites
+build-plain:
+	@go list -export -deps ./... >/dev/null
+
+test-rest: check example linter test-suites
 	@scripts/stages.sh "test-root ALONE=1"
 
 # EXCEPT=… on the command line leaves out the suites that another job of CI runs.
 EXCEPT :=
 SUITES := test-root test-fleets test-failover-race test-tools test-modules test-views test-last-release
-test-suites:
+test-suites: build-race
 	@scripts/side-by-side.sh $(filter-out $(EXCEPT),$(SUITES))
 
 # make upgrade does the same for every release. Both need the history of git.
