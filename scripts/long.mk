@@ -53,6 +53,7 @@ harm: ## compare load shedding with ShedNever in SITUATIONS=n new situations, or
 VIRTUAL = $(sort $(dir $(shell git grep -lE 'synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run' -- '*_test.go' \
 	':!test/sim' ':!test/smoke' ':!test/servers' ':!test/thirdparty' ':!internal/testkit/container')))
 test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder for one package
+	@scripts/setup.sh go $(if $(findstring prometheus,$(or $(ARGS),$(VIRTUAL))),prometheus)
 	@status=0; for folder in $(or $(ARGS),$(VIRTUAL)); do \
 		go -C $$folder test -short -tags extras -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
 	done; exit $$status

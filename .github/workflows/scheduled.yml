@@ -20,6 +20,8 @@ jobs:
           - mutants
           - interop upgrade
           - simulate fuzz
+          - test-virtual contract
+          - test-long
     runs-on: ubuntu-latest
     container: # as in ci.yml; the go command downloads the newer Go
       image: golang:1.26-bookworm
