@@ -63,7 +63,7 @@ type objection struct {
 type excuse struct {
 	name string
 	// promise is the id under which guarantees.md or two-owners.md admits the case, or refers to the
-	// rare cases for it. Its row is in docs/contributing/promises.md.
+	// edge cases for it. Its row is in docs/contributing/promises.md.
 	promise string
 	lifts   []rule
 	when    func(s *site, o objection) bool

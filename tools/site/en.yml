@@ -30,6 +30,7 @@ nav:
       - migration-java.md
       - java-reference.md
       - same-lock.md
+      - java-files.md
       - codecs.md
       - compatibility.md
       - migration-go.md
@@ -45,6 +46,7 @@ nav:
   - Reference:
       - settings.md
       - guarantees.md
+      - edge-cases.md
       - how-it-works.md
       - benchmarks.md
       - older-releases.md
@@ -58,7 +60,6 @@ nav:
       - contributing/replication.md
       - contributing/turns.md
       - contributing/overload.md
-      - contributing/rare-cases.md
       - contributing/wire-protocol.md
       - contributing/multi-locks.md
       - contributing/grouped-locks.md
