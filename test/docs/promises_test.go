@@ -14,7 +14,8 @@ const promisesPage = "docs/contributing/promises.md"
 var (
 	testName    = regexp.MustCompile("`(Test\\w+)(?:/…/(\\w+))?`")
 	promiseRow  = regexp.MustCompile(`(?m)^\| (P\d+) \|.*$`)
-	promiseList = regexp.MustCompile(`(?m)^<!-- promises: (.*) -->$`)
+	// The ids must follow text on their line, so that they can't outlive their statement.
+	promiseList = regexp.MustCompile(`[^\s|>-] <!--(P\d+(?: P\d+)*)-->`)
 )
 
 // Only the ids tie the two pages to the tests, so that a page can change its sentences.
@@ -40,6 +41,6 @@ func TestPromises_EachIDLinksAPageToTests(t *testing.T) {
 		}
 	}
 	for id := range rows {
-		assert.True(t, promised[id], "neither page lists %s in a line such as <!-- promises: %s -->", id, id)
+		assert.True(t, promised[id], "neither page has <!--%s--> right after a statement", id)
 	}
 }
