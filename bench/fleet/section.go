@@ -49,6 +49,7 @@ func render(folder, cluster string) error {
 		"Cluster": cluster, "Name": name, "Setting": run.Setting, "Warning": run.Warning, "Failed": run.Failed,
 		"Work": usualWork, "RoundTrip": usualRoundTrip, "Cases": len(all), "Table": all.pageTable(),
 		"Short": lengthOf(kindsGroup, run.Length), "Long": lengthOf(randomGroup, run.Length),
+		"Totals": all.migrationTotals(),
 	})
 	if err != nil {
 		return err
@@ -57,6 +58,17 @@ func render(folder, cluster string) error {
 		return err
 	}
 	return all.plotMigration(filepath.Join(folder, name+".svg"))
+}
+
+// migrationTotals lists the whole fleet's rate at each step of the move to Go.
+func (all comparisons) migrationTotals() string {
+	var totals []string
+	for _, c := range all {
+		if c.group == migrationGroup {
+			totals = append(totals, number(c.rate)+" ("+c.pageTitle()+")")
+		}
+	}
+	return strings.Join(totals, ", ")
 }
 
 // pageTable has the migration, the cases with titles, and those in which a language fares worst.
