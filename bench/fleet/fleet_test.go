@@ -146,6 +146,15 @@ func TestPageSaysWhatWasMeasured(t *testing.T) {
 	require.Contains(t, string(written), all.pageTable(), "run make bench-page")
 }
 
+func TestPageHasTheRatesOfTheFleetOnACluster(t *testing.T) {
+	_, all, err := load("../../docs/benchmarks/fleet-sharded")
+	require.NoError(t, err)
+	require.Regexp(t, `^[1-9]`, all.migrationTotals())
+	written, err := os.ReadFile("../../docs/benchmarks.md")
+	require.NoError(t, err)
+	require.Contains(t, string(written), all.migrationTotals(), "run make bench-page")
+}
+
 func TestRunGoesOnAfterACaseThatFails(t *testing.T) {
 	size.NotShort(t)
 	t.Setenv("JAVA_HOME", t.TempDir())

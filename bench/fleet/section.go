@@ -65,7 +65,11 @@ func (all comparisons) migrationTotals() string {
 	var totals []string
 	for _, c := range all {
 		if c.group == migrationGroup {
-			totals = append(totals, number(c.rate)+" ("+c.pageTitle()+")")
+			var rate float64
+			for _, service := range c.services { // load skips the rows with totals
+				rate += service.rate
+			}
+			totals = append(totals, number(rate)+" ("+c.pageTitle()+")")
 		}
 	}
 	return strings.Join(totals, ", ")

@@ -12,8 +12,8 @@ import (
 const promisesPage = "docs/contributing/promises.md"
 
 var (
-	testName    = regexp.MustCompile("`(Test\\w+)(?:/…/(\\w+))?`")
-	promiseRow  = regexp.MustCompile(`(?m)^\| (P\d+) \|.*$`)
+	testName   = regexp.MustCompile("`(Test\\w+)(?:/…/(\\w+))?`")
+	promiseRow = regexp.MustCompile(`(?m)^\| (P\d+) \|.*$`)
 	// The ids must follow text on their line, so that they can't outlive their statement.
 	promiseList = regexp.MustCompile(`[^\s|>-] <!--(P\d+(?: P\d+)*)-->`)
 )
