@@ -81,9 +81,9 @@
 // A lease counts from when enough members are held. While a call still waits, the members that it
 // has taken can have a different, provisional lease. That lease is at least the requested lease if
 // the context comes from a hold or names an owner, or if a member is a semaphore. An inner
-// acquisition that re-enters members sets their leases, also to shorter ones, as re-entries do;
-// ValidUntil of the outer hold says when they expire. A member from package grouped keeps the
-// longer lease.
+// acquisition that re-enters members changes their leases as redlatch.WithLease describes. So a
+// lock from New enters those members last, and a call that fails at a busy member leaves their
+// leases alone. It can't recognise them inside a nested multi-lock or a locker of your own.
 //
 // Without a lease each member is renewed by the watchdog of its own client. A hold from NewRed (a
 // red hold) then also takes the members that it lacks, in the background: a member that was busy or
