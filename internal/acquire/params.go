@@ -22,6 +22,9 @@ type Params struct {
 	Owner ownership.Owner
 	// Fresh is true if Owner was created for this call, so that no other call can use the same owner.
 	Fresh bool
+	// DefaultLease is true if the caller has named neither a Lease nor a MaxHold. The engine sets this
+	// field before it applies Config.MaxHold.
+	DefaultLease bool
 	// Lease is a fixed lease, for which no renewal is sent. With 0, the watchdog renews the hold.
 	Lease time.Duration
 	// Wait is the wait limit. With 0 the call makes a single attempt, and with NoLimit it waits until

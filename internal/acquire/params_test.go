@@ -27,15 +27,16 @@ const ofMultiLocks = "Member Continues Within Age Waited"
 
 var places = []place{
 	{"internal/acquire/params.go", []string{"OrDefault"}, map[string]string{
-		"no option sets them": "Owner Fresh " + ofMultiLocks,
+		"no option sets them": "Owner Fresh DefaultLease " + ofMultiLocks,
 	}},
 	{"multilock/attempt.go", []string{"callMember", "asMember"}, map[string]string{
 		"the member's context names the owner": "Owner Fresh",
 		"the caller passes the member's lease": "Lease",
+		"the member's engine sets it":          "DefaultLease",
 		"a multi-lock refuses it":              "MinHold",
 	}},
 	{"semaphore/semaphore.go", []string{"acquire"}, map[string]string{
-		"these permits have no owner":  "Owner Fresh",
+		"these permits have no owner":  "Owner Fresh DefaultLease",
 		"waitParams follows it":        "Wait",
 		"these permits are no members": ofMultiLocks,
 	}},
@@ -43,16 +44,17 @@ var places = []place{
 		"only a Fresh owner takes over a thread id":  "Owner",
 		"they change the wait, and nothing in Redis": "Wait Member Continues Within Waited",
 		"it has already shortened Lease and MaxHold": "Age",
+		"it concerns only re-entries":                "DefaultLease",
 	}},
 	{"internal/engine/acquire_atomic.go", []string{"AcquireAtomic"}, map[string]string{
 		"the attempts and their events follow them":  "Owner Fresh",
-		"WithDefaults and newHold follow them":       "Lease MaxHold Age",
+		"WithDefaults and newHold follow them":       "Lease MaxHold DefaultLease Age",
 		"a multi-lock refuses it":                    "MinHold",
 		"they concern members that are taken singly": "Continues Within Waited",
 	}},
 	{"internal/engine/ticket_resume.go", []string{"takeRelocking"}, map[string]string{
 		"Resume replaces them":                 "Owner Fresh Wait",
-		"WithDefaults and newHold follow them": "Lease MaxHold Age",
+		"WithDefaults and newHold follow them": "Lease MaxHold DefaultLease Age",
 		"they concern only waits and events":   "Member Continues Within Waited",
 	}},
 }
