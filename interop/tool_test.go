@@ -118,7 +118,7 @@ func toolFrees(t *testing.T, p pair) {
 	require.Contains(t, details, holder)
 	require.Contains(t, details, "unless it is renewed")
 	if p.goFirst {
-		require.Regexp(t, holder+"\n +1 hold.*, \\S+/\\S+ at 127.0.0.1", details)
+		require.Regexp(t, holder+"\n +1 hold.*, Go process \\S+/\\S+ at 127.0.0.1", details)
 	} else {
 		require.Contains(t, details, holder+" is probably a thread of a Java service")
 		require.NotContains(t, details, "sentinel-")

@@ -29,10 +29,10 @@ func TestInspectAndTopShowWhoWaitsInTheLine(t *testing.T) {
 			}, patience, patience/1000)
 		}
 		stdout, _ := exits(t, 0, on(server, "inspect job")...)
-		require.Regexp(t, `in line 1 +web-1 at \S+ wants `+want+`, for \S+s\n +in line 2 +web-2 at `, stdout)
+		require.Regexp(t, `in line 1 +Go process web-1 at \S+ wants `+want+`, for \S+s\n +in line 2 +Go process web-2 at `, stdout)
 		require.Contains(t, stdout, lua.LineKey("job", ""))
 		stdout, _ = exits(t, 0, on(server, "top --for 1ms")...)
-		require.Regexp(t, `(?m)^job .* 2 in line, \S+s: web-1$`, stdout)
+		require.Regexp(t, `(?m)^job .* 2 in line, \S+s: Go:web-1$`, stdout)
 		for _, key := range []string{lua.LineKey("job", ""), lua.LineKey("job", ":mark"), lua.NotesKey("job")} {
 			stdout, _ = exits(t, cli.ExitFailed, on(server, "inspect "+key)...)
 			require.Contains(t, stdout, "redlatch inspect job ", key)

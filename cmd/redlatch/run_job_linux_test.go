@@ -204,7 +204,7 @@ func TestRunSaysOnATerminalForWhomItWaits(t *testing.T) {
 	require.NoError(t, keyboard.SetReadDeadline(time.Now().Add(patience)))
 	cron := launch(t, with(server, nil, child("exit", "0"))...)
 	run := &tool{t: t, cmd: launchIn(t, tty, tty, with(server, nil, child("exit", "0"))...), out: bufio.NewScanner(keyboard)}
-	require.Regexp(t, hold.Owner().String()+` \(web-1 at 127.0.0.1:\d+\) holds it`, run.lineWith("waiting"))
+	require.Regexp(t, hold.Owner().String()+` \(Go process web-1 at 127.0.0.1:\d+\) holds it`, run.lineWith("waiting"))
 	fixture.Release(t, hold)
 	run.lineWith("acquired after")
 	require.NoError(t, run.cmd.Wait())

@@ -46,7 +46,7 @@ func (e *Engine) checkKind(l *Lock, state lua.State) error {
 		return fmt.Errorf("%w: the key %q holds a %s; "+fault.ChooseAnotherName, fault.ErrWrongType, clip.Text(l.Key), state.Type)
 	}
 	if other := l.Kind.OtherKind(state); other != "" && e.strict() {
-		return fmt.Errorf("%w: the hash %q is %s; "+fault.UseAnotherName, fault.ErrWrongType, clip.Text(l.Key), other)
+		return fmt.Errorf("%w: the hash %q is %s; "+fault.UseSameKind, fault.ErrWrongType, clip.Text(l.Key), other)
 	}
 	return nil
 }

@@ -134,8 +134,10 @@ func RequestTimedOut(err error) bool {
 // ChooseAnotherName is what to do about a name under which something else is stored.
 const ChooseAnotherName = "choose another name"
 
-// UseAnotherName is what to do about a name under which there is a lock of another kind.
-const UseAnotherName = "the name is in use by a lock of another kind; " + ChooseAnotherName
+// UseSameKind is what to do about a name under which there is a lock of another kind. The same kind
+// comes first, because another name would end the exclusion with that lock's users.
+const UseSameKind = "the name is in use by a lock of another kind; use the same kind to share that lock, or, for unrelated work, " +
+	ChooseAnotherName
 
 // Describe gives the error of a request the sentinel that callers test for, and says what to do.
 func Describe(err error) error {
@@ -150,7 +152,7 @@ func Describe(err error) error {
 		if r.MayBeData() {
 			return fmt.Errorf("%w: %w; "+ChooseAnotherName, ErrWrongType, err)
 		}
-		return fmt.Errorf("%w: %w; "+UseAnotherName, ErrWrongType, err)
+		return fmt.Errorf("%w: %w; "+UseSameKind, ErrWrongType, err)
 	case reply.WrongType:
 		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w; "+ChooseAnotherName,
 			ErrWrongType, &reworded{err, r.WrongTypeWords()})

@@ -103,6 +103,7 @@ var fieldsToFlags = strings.NewReplacer(
 	"check TLS.RootCAs", "name its file with --tls-ca",
 	"check TLS.Certificates", "use --tls-cert and --tls-key",
 	"use codec.UUIDBefore42 or UUIDSince42", "use --key-type uuid-before-4.2 or uuid-since-4.2",
+	"use the same kind", "name the same kind with --kind",
 	"check Database", "check --database",
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 )

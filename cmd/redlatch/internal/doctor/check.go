@@ -109,7 +109,7 @@ func checkMaster(ctx context.Context, s *locks.Servers, n *topology.Node, name s
 			return found, err
 		}
 	}
-	return append(found, checkRights(ctx, s, n, name)...), nil
+	return slices.Concat(found, checkCoverage(ctx, s, n), checkRights(ctx, s, n, name)), nil
 }
 
 // common returns the findings without duplicates. If several masters exist and all have the same
@@ -252,6 +252,25 @@ func checkCluster(ctx context.Context, s *locks.Servers, n *topology.Node) ([]Fi
 			state, cluster.Field("cluster_slots_ok"), config.Slots),
 		Advice: "Locks in the other slots do not work. CLUSTER NODES says which master is missing.",
 	}}, nil
+}
+
+// checkCoverage mentions that one dead master would stop a whole cluster. That is Redis' default,
+// so the finding is no warning. Errors are ignored, because the tool's ACL rule and many managed
+// services do not allow CONFIG.
+func checkCoverage(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
+	const name = "cluster-require-full-coverage"
+	if s.Config.Servers.Mode() != config.ModeCluster {
+		return nil
+	}
+	var settings map[string]string
+	err := s.Ask(ctx, n, locks.Into(&settings, locks.AsTextMap, "CONFIG", "GET", name))
+	if err != nil || settings[name] != "yes" {
+		return nil
+	}
+	return []Finding{{
+		Level: Fine, Text: "While any slot has no master, the whole cluster refuses locks and renewals (" + name + " yes).",
+		Advice: "Set it to no on each node, so that the locks on the other masters keep working.",
+	}}
 }
 
 // fewChannels limits the cost of PUBSUB CHANNELS: doctor skips the command if the server may have

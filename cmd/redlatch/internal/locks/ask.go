@@ -58,9 +58,10 @@ func (q Query) IfAllowed(refused *bool) Query {
 
 // Decoders for [Into] and [IfAny].
 var (
-	AsText  = (*rueidis.RedisMessage).ToString
-	AsTexts = (*rueidis.RedisMessage).AsStrSlice
-	asPage  = (*rueidis.RedisMessage).AsScanEntry
+	AsText    = (*rueidis.RedisMessage).ToString
+	AsTexts   = (*rueidis.RedisMessage).AsStrSlice
+	AsTextMap = (*rueidis.RedisMessage).AsStrMap
+	asPage    = (*rueidis.RedisMessage).AsScanEntry
 )
 
 // AsNumber decodes an integer reply.
@@ -109,6 +110,15 @@ func ScanPage(to *rueidis.ScanEntry, cursor uint64, filter ...string) Query {
 // Subscribers returns queries that add the number of the channels' subscribers to *sum. In a
 // cluster, they count both plain and sharded subscriptions (wire-protocol.md §2).
 func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query {
+	queries := []Query{countSubscribers(sum, "NUMSUB", channels...)}
+	if s.Topology.Sharded(name) {
+		queries = append(queries, countSubscribers(sum, "SHARDNUMSUB", channels...))
+	}
+	return queries
+}
+
+// countSubscribers returns a query that adds the counts of NUMSUB or SHARDNUMSUB to *sum.
+func countSubscribers(sum *int, subcommand string, channels ...string) Query {
 	count := func(m *rueidis.RedisMessage) (int, error) {
 		list, err := m.ToArray()
 		total := *sum
@@ -119,11 +129,7 @@ func (s *Servers) Subscribers(sum *int, name string, channels ...string) []Query
 		}
 		return total, err
 	}
-	queries := []Query{Into(sum, count, append([]string{"PUBSUB", "NUMSUB"}, channels...)...)}
-	if s.Topology.Sharded(name) {
-		queries = append(queries, Into(sum, count, append([]string{"PUBSUB", "SHARDNUMSUB"}, channels...)...))
-	}
-	return queries
+	return Into(sum, count, append([]string{"PUBSUB", subcommand}, channels...)...)
 }
 
 // Ask sends queries to a server in one pipeline, and follows redirects. It fails if any query

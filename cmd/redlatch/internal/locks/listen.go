@@ -28,9 +28,14 @@ func (s *Servers) subscription(name string) subscription {
 		return []rueidis.Completed{
 			b.Ssubscribe().Channel(lineOf(name)).Build(), // without this, the wait list would keep a place for the tool
 			b.Ssubscribe().Channel(channelOf(name)).Build(), b.Ssubscribe().Channel(rwChannelOf(name)).Build(),
+			b.Ssubscribe().Channel(watchersOf(name)).Build(), // last, so that no real waiter is subtracted
 		}
 	}
 }
+
+// watchersOf returns a channel without messages, whose subscribers are the tools that watch a lock
+// by sharded subscriptions. Redis counts those like a waiter's, but does not count patterns.
+func watchersOf(name string) string { return lineOf(name) + ":watchers" }
 
 // AllChannels is the pattern for the messages of all locks. An ACL allows PSUBSCRIBE only for
 // exactly the pattern in its rule, so this must match docs/operations.md.

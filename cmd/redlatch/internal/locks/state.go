@@ -13,6 +13,7 @@ import (
 type state struct {
 	Lock        // only name, server, TTL and waiters; the method lock fills in the rest
 	size        int
+	watchers    int // the tools that have subscribed to both of the lock's channels
 	mode, token string
 	hash        rueidis.ScanEntry
 }
@@ -31,6 +32,9 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 			IfAny(&l.token, AsText, "GET", tokenOf(name)),
 		)
 		queries = append(queries, s.Subscribers(&l.Waiting, name, channelOf(name), rwChannelOf(name))...)
+		if s.Topology.Sharded(name) {
+			queries = append(queries, countSubscribers(&l.watchers, "SHARDNUMSUB", watchersOf(name)))
+		}
 	}
 	return all, queries
 }
@@ -44,6 +48,7 @@ func (s *Servers) read(ctx context.Context, n *topology.Node, names []string) ([
 // lock builds the Lock from the replies.
 func (s *state) lock() Lock {
 	l := s.Lock
+	l.Waiting = max(l.Waiting-2*s.watchers, 0)
 	fields := make(map[string]string)
 	for i := 0; i+1 < len(s.hash.Elements); i += 2 {
 		fields[s.hash.Elements[i]] = s.hash.Elements[i+1]
