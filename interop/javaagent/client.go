@@ -201,7 +201,7 @@ func (t *Thread) LockAndGetToken(ctx context.Context, lock Lock) (int64, error) 
 }
 
 // TryLockAndGetToken is a fenced lock's tryLockAndGetToken(wait). taken is false when it returned
-// null.
+// null. A negative wait calls the method without arguments.
 func (t *Thread) TryLockAndGetToken(ctx context.Context, lock Lock, wait time.Duration) (token int64, taken bool, err error) {
 	return t.number(ctx, "tryLockAndGetToken", lock, Wait(wait))
 }

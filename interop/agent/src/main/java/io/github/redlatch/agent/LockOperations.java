@@ -70,6 +70,9 @@ final class LockOperations {
     }
 
     private static Object tryLockAndGetToken(RLock lock, Request request) throws Exception {
+        if (request.number("waitMs") < 0) {
+            return Compat.fenced(lock, "tryLockAndGetToken", NONE);
+        }
         Class<?>[] types = {long.class, TimeUnit.class};
         return Compat.fenced(lock, "tryLockAndGetToken", types, request.number("waitMs"), MS);
     }
