@@ -43,7 +43,7 @@ func testedPorts(t *testing.T) string {
 	return regexp.MustCompile(`(?m)^//.*\n`).ReplaceAllString(code, "")
 }
 
-// portPages show package ports, and no other Go code.
+// portPages show a whole program, then package ports, and no other Go code.
 var portPages = []string{"docs/migration-java.md", "docs/zh-CN/migration-java.md"}
 
 func TestMigrationFromJavaShowsTheTestedPorts(t *testing.T) {
@@ -53,7 +53,7 @@ func TestMigrationFromJavaShowsTheTestedPorts(t *testing.T) {
 		for _, b := range readDocument(t, path).blocks("go") {
 			shown = append(shown, b.code)
 		}
-		require.Equal(t, testedPorts(t), strings.Join(shown, "\n"), path)
+		require.Equal(t, testedPorts(t), strings.Join(shown[1:], "\n"), path)
 	}
 }
 

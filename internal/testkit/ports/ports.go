@@ -6,6 +6,7 @@
 package ports
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"time"
@@ -29,7 +30,7 @@ func WithLock(ctx context.Context, lock redlatch.Locker, wait, lease time.Durati
 func CommitIfHeld(ctx context.Context, lock *rlock.Lock, hold *redlatch.Hold, commit func() error) error {
 	held, err := lock.IsHeldBy(ctx, hold.Owner())
 	if err != nil {
-		return err
+		return cmp.Or(hold.Err(), err)
 	}
 	if !held {
 		return redlatch.ErrLost

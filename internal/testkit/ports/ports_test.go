@@ -35,6 +35,17 @@ func TestOnlyAPositiveLeaseCancelsLongWork(t *testing.T) {
 	})
 }
 
+func TestCommitAfterTheLeaseReportsTheLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lock := rlock.New(redlatchtest.New(t).Client(), key)
+		hold := fixture.Take(t, lock, redlatch.WithLease(time.Second))
+		time.Sleep(2 * time.Second)
+		for _, ctx := range []context.Context{hold.Context(), t.Context()} {
+			require.ErrorIs(t, ports.CommitIfHeld(ctx, lock, hold, func() error { return nil }), redlatch.ErrLost)
+		}
+	})
+}
+
 // After a hand-off, Redis still names the first owner.
 func TestWaiterThatWasHandedTheLockCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
