@@ -3,6 +3,8 @@ package faults_test
 import (
 	"cmp"
 	"context"
+	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -101,6 +103,28 @@ func steadily(interval, end time.Duration, p patience) (calls []*arrival) {
 		calls = append(calls, &arrival{at: at, patience: p, work: msec})
 	}
 	return calls
+}
+
+// atRandom is a timetable of copies of a call, at that rate a second from the call's time until
+// end. The same arguments give the same times.
+func atRandom(call arrival, rate float64, end time.Duration) (calls []*arrival) {
+	random := rand.New(rand.NewPCG(uint64(rate), uint64(call.at)))
+	for call.at < end {
+		calls = append(calls, new(call))
+		call.at += time.Microsecond + time.Duration(random.ExpFloat64()/rate*float64(time.Second))
+	}
+	return calls
+}
+
+// percentWith is the share of the calls whose error matches err. With nil, those have succeeded.
+func percentWith(err error, calls []*arrival) float64 {
+	matches := 0
+	for _, c := range calls {
+		if errors.Is(c.err, err) {
+			matches++
+		}
+	}
+	return 100 * float64(matches) / float64(len(calls))
 }
 
 // play makes the calls at their times, and returns when all have ended.

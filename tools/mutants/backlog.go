@@ -17,6 +17,14 @@ var backlogRules = []rule{
 		"\tw.lastOrphan = w.queues.orphans.last\n", "if !OUT || w.queue == nil {\nw.lastOrphan = w.queues.orphans.last\n}\n",
 	},
 	{
+		"backlog: no attempt behind an orphan is sent too late", "internal/wait/timeout.go",
+		"if w.behindOrphan() &&", "if !OUT && w.behindOrphan() &&",
+	},
+	{
+		"backlog: only a fair waiter ignores later orphans", "internal/wait/orphans.go",
+		"hasPlace := w.params.Ranked &&", "hasPlace := (OUT || w.params.Ranked) &&",
+	},
+	{
 		"backlog: two misses let a later waiter go first", "internal/wait/backlog.go",
 		"if !repeated {", "if OUT || !repeated {",
 	},
@@ -34,6 +42,8 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":      {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
 	"backlog: the grant of the waiter before is no other owner": {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
+	"backlog: no attempt behind an orphan is sent too late":     {"test/faults", "TestOneStallHasNoLastingEffect"},
+	"backlog: only a fair waiter ignores later orphans":         {"test/faults", "TestLaterOrphanIsNoOtherOwner"},
 	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
 	"backlog: one miss changes no order":                        {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
 	"backlog: an older waiter counts as patient":                {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
