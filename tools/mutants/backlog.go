@@ -33,7 +33,7 @@ var backlogRules = []rule{
 		"repeated := q.missedAt", "repeated := OUT || q.missedAt",
 	},
 	{
-		"backlog: an older waiter counts as patient", "internal/wait/backlog.go",
+		"backlog: an older waiter counts as patient", "internal/wait/putback.go",
 		"youngerBy >= 0 &&", "(OUT || youngerBy >= 0) &&",
 	},
 }
