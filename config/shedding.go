@@ -29,8 +29,8 @@ const (
 	// a proxy or a hosting plan that limits requests, which Redis does not report. With this value, a
 	// slow network or a busy process can make calls fail at an idle server.
 	ShedWhenSlow
-	// ShedNever never delays a call or drops a waiter. Under overload, nearly all calls can then time
-	// out, and late renewals can lose holds.
+	// ShedNever never delays a call, drops a waiter, or reorders waiters because callers hang up at a
+	// hot lock. Under overload, nearly all calls can then time out, and late renewals can lose holds.
 	ShedNever
 )
 

@@ -75,8 +75,8 @@ func (w *Waiter[C]) Conclude(err error, outage bool) Blame {
 	case overloaded || d.roundTrip > max(waited/4, quickReply):
 		return Blame{slowed: true}
 	}
-	if err == nil && w.section != nil {
-		w.section.late = waited > w.section.budget/2
+	if err == nil && w.section.isTimed() {
+		w.section.timing.late = waited > w.section.timing.budget/2
 	}
 	if errors.Is(err, fault.ErrNotAcquired) || errors.Is(err, context.DeadlineExceeded) {
 		w.queues.demands.countLossLocked(d)

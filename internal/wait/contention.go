@@ -94,3 +94,12 @@ func DeadlineOf(ctx context.Context) time.Time {
 	}
 	return deadline
 }
+
+// doneOf returns the Done channel of ctx, or for a member of a multi-lock that of the outermost
+// caller. A member's own context is not cancelled during the hold.
+func doneOf(ctx context.Context) <-chan struct{} {
+	for multiLock := ContentionOf(ctx); multiLock != nil; multiLock = multiLock.Outer {
+		ctx = multiLock.Context
+	}
+	return ctx.Done()
+}

@@ -151,6 +151,26 @@ func (s *stage) lock(l redlatch.Locker, calls ...*arrival) []*arrival {
 	return inOrderOfService(calls)
 }
 
+// serve is like lock, but the work ends with its context, as a handler's work does.
+func (s *stage) serve(l redlatch.Locker, calls ...*arrival) []*arrival {
+	s.play(calls, func(ctx context.Context, c *arrival, opts ...redlatch.AcquireOption) error {
+		return redlatch.Run(ctx, l, func(ctx context.Context) error {
+			c.got = time.Since(s.began)
+			return workFor(ctx, c.work)
+		}, opts...)
+	})
+	return inOrderOfService(calls)
+}
+
+func workFor(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // inOrderOfService returns the calls that have got their lock, in that order.
 func inOrderOfService(calls []*arrival) []*arrival {
 	served := slices.DeleteFunc(slices.Clone(calls), func(c *arrival) bool { return c.got == 0 })

@@ -36,6 +36,22 @@ var backlogRules = []rule{
 		"backlog: an older waiter counts as patient", "internal/wait/putback.go",
 		"youngerBy >= 0 &&", "(OUT || youngerBy >= 0) &&",
 	},
+	{
+		"backlog: hang-ups let younger waiters go first", "internal/wait/hangup.go",
+		"if w.params.Ranked ||", "if OUT || w.params.Ranked ||",
+	},
+	{
+		"backlog: hang-ups act only after a hold was cut off", "internal/wait/hangup.go",
+		"c.sheds && c.cutOff", "c.sheds && (OUT || c.cutOff)",
+	},
+	{
+		"backlog: hang-ups spare a waiter with a near limit", "internal/wait/hangup.go",
+		"!next.timesOutWithin(2*age)", "(OUT || !next.timesOutWithin(2*age))",
+	},
+	{
+		"backlog: hang-ups put a waiter back only once", "internal/wait/hangup.go",
+		"wasPutBack = true", "wasPutBack = !OUT",
+	},
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
@@ -47,6 +63,10 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
 	"backlog: one miss changes no order":                        {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
 	"backlog: an older waiter counts as patient":                {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
+	"backlog: hang-ups let younger waiters go first":            {"test/faults", "TestHotLockServesCallersThatHangUp"},
+	"backlog: hang-ups act only after a hold was cut off":       {"test/faults", "TestCancellationsAtALockThatKeepsUpChangeNothing"},
+	"backlog: hang-ups spare a waiter with a near limit":        {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
+	"backlog: hang-ups put a waiter back only once":             {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
 }
 
 func init() {
