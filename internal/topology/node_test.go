@@ -83,7 +83,8 @@ func TestConnectingGoesOnWhenItsQuestionIsNotWaitedForAnyMore(t *testing.T) {
 
 	slow.KillAllClients(t)
 	asked := []*Node{top.node(quick.Addr(), asDataServer), distant}
-	for !anew.Load() { // until the client has noticed that its connection is gone
+	for began := time.Now(); !anew.Load(); {
+		require.Less(t, time.Since(began), time.Minute, "the client has not noticed that its connection is gone")
 		ctx, cancel := context.WithCancel(t.Context())
 		roles, err := gather(ctx, time.Minute, asked, top.roleOf, func([]layout.Role) bool { return true })
 		cancel() // as a refresh does when it has what it wants

@@ -82,8 +82,8 @@ func TestReconnectingInTheBackgroundFailsNoCall(t *testing.T) {
 		server := redlatchtest.New(t)
 		client := server.Open(config.Config{RetryAttempts: config.NoRetry})
 		server.Down()
-		for len(client.Unreachable()) == 0 {
-			time.Sleep(time.Millisecond)
+		for began := time.Now(); len(client.Unreachable()) == 0; time.Sleep(time.Millisecond) {
+			require.Less(t, time.Since(began), time.Minute, "the client has not noticed the outage")
 		}
 		server.Up()
 		fixture.IsFree(t, rwlock.New(client, "doc").Write())
