@@ -28,6 +28,9 @@ EVERYTHING := $(filter ./...,$(PKGS))
 NORACE := -count=1 -p 4 -timeout 30m -vet=off -tags extras
 TESTFLAGS := -race $(NORACE)
 
+# This replaces the timeout above for suites whose packages each take under two minutes.
+SHORT_TIMEOUT := -timeout 10m
+
 # By default each program with the race detector sleeps for a second at its end, also each one that
 # a test starts.
 export GORACE ?= atexit_sleep_ms=0
@@ -99,7 +102,7 @@ test-suites: build-race
 
 # make upgrade does the same for every release. Both need the history of git.
 test-last-release:
-	@$(call tested,.,last-release,$(NORACE) -tags extras$(comma)upgrade -run ReleaseAndWorkingTree ./test/upgrade -last)
+	@$(call tested,.,last-release,$(NORACE) $(SHORT_TIMEOUT) -tags extras$(comma)upgrade -run ReleaseAndWorkingTree ./test/upgrade -last)
 
 # Under -short, a test skips where it would start a real server, a JVM or a build. The packages that
 # are left out have little else, or have a target of their own.
@@ -117,7 +120,7 @@ ALONE :=
 # The longest package begins first, or it would run alone in the end. make test has run test/smoke.
 test-root:
 ifeq ($(ALONE),1)
-	@$(call tested,.,alone,$(TESTFLAGS) -p 1 $(NEED_IDLE))
+	@$(call tested,.,alone,$(TESTFLAGS) $(SHORT_TIMEOUT) -p 1 $(NEED_IDLE))
 else
 	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) $(NEED_IDLE) ./test/smoke)"),$(PKGS)))
 endif
@@ -142,7 +145,7 @@ RACED_FAILOVERS += TestLocksFollowTheMasterOfReplicatedServers \
 	TestOneAddress_DemotedMasterIsLeftEachTime TestNameThatLeavesADemotedMasterIsFollowed \
 	TestOneAddress_FirstMultiLockAtANewMasterTakesAFewRoundTrips
 test-failover-race:
-	@$(call tested,.,failover-race,$(TESTFLAGS) -run "^($$(echo $(RACED_FAILOVERS) | tr ' ' '|'))$$" ./test/failover)
+	@$(call tested,.,failover-race,$(TESTFLAGS) $(SHORT_TIMEOUT) -run "^($$(echo $(RACED_FAILOVERS) | tr ' ' '|'))$$" ./test/failover)
 	@for test in $(RACED_FAILOVERS); do grep -qF "\"Test\":\"$$test\"" $(BUILD)/failover-race.json || \
 		{ echo "$$test has not run; update RACED_FAILOVERS in the Makefile" >&2; exit 1; }; done
 
@@ -188,7 +191,7 @@ check-lua:
 	@go test -vet=off -run KeysMustBeLiterals ./lua
 
 test-tools:
-	@$(call tested,tools,tools,$(NORACE) ./...)
+	@$(call tested,tools,tools,$(NORACE) $(SHORT_TIMEOUT) ./...)
 
 # The table of alerts runs dozens of services, which takes minutes with the race detector.
 ALERT_TABLE := TestEachCauseFiresItsAlertAndHealthyUseFiresNone

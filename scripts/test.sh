@@ -18,8 +18,8 @@ readonly topics=(
 )
 readonly failover='^TestInteropFailover$/^sentinel$/^both$'
 
-# No cached results: the cache does not know about servers.
-go_test() { go test -json -count=1 -vet=off -timeout 30m "$@"; }
+# No cached results: the cache does not know about servers. Each package takes under two minutes.
+go_test() { go test -json -count=1 -vet=off -timeout 10m "$@"; }
 
 # All steps run even after a failure, so that the count is complete.
 steps() {
