@@ -303,6 +303,7 @@ var excuseCases = map[string]excuseCase{
 		[]knownPartition{{"ClientKnowsOnlyOneServer", listed.unchecked().during(6), failOverAndBack}},
 		[]neighbour{
 			{"ClientHasMoved", lateNotice, sentinels.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver))},
+			{"ClusterHasMoved", lateNotice, cluster.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver))},
 			{"AddressHasMoved", lateNotice, oneAddress.behind(cutting), steps(unlinkReplica, forgeRenewal, after(0.2, failOver))},
 		},
 	},
