@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs random schedules of the simulation for some seconds, on all processors. If one shows a fault,
-# REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. A third of the time goes to the
-# search for partitions, and a third to that for lost updates behind a gate. At the end, a table
-# says how often each excuse of test/sim/partition_excuses_test.go has decided.
+# REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. Four searches share the time:
+# ordinary schedules, partitions, safe partitions, and lost updates behind a gate. At the end, a
+# table says how often each excuse of test/sim/partition_excuses_test.go has decided.
 #
 #   scripts/simulate.sh SECONDS
 #
@@ -21,7 +21,7 @@ fi
 binary=$PWD/.build/simulation
 scripts/simulation-std.sh go test -c -tags simulation -overlay .build/std/overlay.json -o "$binary" ./test/sim
 cd test/sim
-searches='TestSchedules|TestPartitions|TestGate_LosesNoUpdate'
+searches='TestSchedules|TestPartitions|TestSafePartitions|TestGate_LosesNoUpdate'
 if [ -n "${REDLATCH_SEED:-}" ]; then
   exec "$binary" -test.v -test.run "$searches"
 fi
@@ -32,7 +32,7 @@ fi
 
 # One process for each processor: a process runs one goroutine at a time.
 run() {
-  local pids=() seeds=() i failed=0 each=$(((seconds + 2) / 3))
+  local pids=() seeds=() i failed=0 each=$(((seconds + 3) / 4))
   trap 'kill "${pids[@]}" 2>/dev/null || true' EXIT # they ignore Ctrl-C
   for ((i = 0; i < $(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN); i++)); do
     seeds+=($((RANDOM * 1000000000 + RANDOM * 100000 + 1)))
@@ -69,7 +69,7 @@ END {
 awk '/ schedules from seed / {
   for (i = 1; i < NF; i++) {
     if ($(i + 1) == "schedules") schedules += $i
-    if ($(i + 1) == "a") speed += $i / 3
+    if ($(i + 1) == "a") speed += $i / 4
   }
 }
 END { printf "simulate: %d schedules, %d a minute\n", schedules, speed }' "$log"

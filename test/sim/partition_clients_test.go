@@ -71,6 +71,9 @@ func (s *site) addService(delay time.Duration) *service {
 	if s.front != "" && !s.unmonitored {
 		cfg.DNSMonitoringInterval = 0
 	}
+	if s.safe {
+		cfg.RestartDelay = restartDelay
+	}
 	if s.front == naming {
 		cfg.Dialer = nil
 	}
@@ -127,7 +130,7 @@ func (s *site) closeServices() {
 	s.run(forGood, func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return !slices.ContainsFunc(s.services, func(v *service) bool { return v.running })
+		return s.rivals == 0 && !slices.ContainsFunc(s.services, func(v *service) bool { return v.running })
 	}, func() {})
 	time.Sleep(time.Minute) // the goroutines of a closed connection sleep once more
 }

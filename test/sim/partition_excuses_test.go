@@ -47,6 +47,14 @@ const (
 	noAgreement rule = "no agreement" // after agreeWithin, all clients use the only master there
 )
 
+// These rules have no excuse, and are the only rules of safe partitions.
+const (
+	// When a client begins to trust a write, one server more than the demanded replicas has had it.
+	copyCount rule = "copy count"
+	// No other client gets a trusted lock. Only safe partitions have rivals; see judgeByRivals.
+	rivalWins rule = "rival wins"
+)
+
 // objection is a broken rule, with the facts that an excuse may ask for.
 type objection struct {
 	rule   rule
@@ -302,8 +310,13 @@ func (s *site) object(o objection, format string, args ...any) (excused string) 
 			return e.name
 		}
 	}
-	s.fail("%s: at %v, %s", o.rule, time.Since(s.began), fmt.Sprintf(format, args...))
+	s.reject(o.rule, format, args...)
 	return ""
+}
+
+// reject fails the schedule for a broken rule.
+func (s *site) reject(r rule, format string, args ...any) {
+	s.fail("%s: at %v, %s", r, time.Since(s.began), fmt.Sprintf(format, args...))
 }
 
 // excuseCounts say how often each excuse has decided, by its name.

@@ -65,6 +65,7 @@ type shape struct {
 	spread   bool // clients also lock on the other shards, where nothing is judged
 	synced   config.SyncedSlaves
 	watchdog time.Duration
+	safe     bool // see partition_safe_test.go
 
 	lasts time.Duration // how long a known partition runs after its fault; 0: long enough for most
 }
@@ -149,6 +150,9 @@ type site struct {
 	offered []*node                   // by the front, unless that is a name
 	turn    int                       // of the front's connections
 	routed  map[netip.AddrPort]func() // the hosts of names, with what forgets each
+
+	rivals      int    // the new clients that compete for a trusted lock now
+	rivalsGrant string // describes a second owner, until the judge has seen it
 }
 
 // tick is how often servers look at their timers, as in Redis. Faults begin and end at a tick.

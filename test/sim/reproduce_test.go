@@ -11,6 +11,7 @@ import (
 func TestSeedReproducesItsSchedule(t *testing.T) {
 	reproduce(t, 100, simulate)
 	reproduce(t, 20, randomPartition)
+	reproduce(t, 6, safePartition)
 	reproduce(t, 20, gateWithClockTokens)
 }
 
