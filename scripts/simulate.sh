@@ -3,6 +3,7 @@
 # REDLATCH_SEED=n REDLATCH_SCHEDULES=1 repeats it, bit for bit. Four searches share the time:
 # ordinary schedules, partitions, safe partitions, and lost updates behind a gate. At the end, a
 # table says how often each excuse of test/sim/partition_excuses_test.go has decided.
+# test/sim/partition_verdict_test.go says which objections fail the search.
 #
 #   scripts/simulate.sh SECONDS
 #
@@ -22,21 +23,28 @@ binary=$PWD/.build/simulation
 scripts/simulation-std.sh go test -c -tags simulation -overlay .build/std/overlay.json -o "$binary" ./test/sim
 cd test/sim
 searches='TestSchedules|TestPartitions|TestSafePartitions|TestGate_LosesNoUpdate'
-if [ -n "${REDLATCH_SEED:-}" ]; then
-  exec "$binary" -test.v -test.run "$searches"
-fi
-"$binary" -test.run Reproduces || {
-  echo "simulate: to repeat the failure: make simulate SECONDS=1"
-  exit 1
-}
-
-# One process for each processor: a process runs one goroutine at a time.
-run() {
-  local pids=() seeds=() i failed=0 each=$(((seconds + 3) / 4))
-  trap 'kill "${pids[@]}" 2>/dev/null || true' EXIT # they ignore Ctrl-C
+if [ -z "${REDLATCH_SEED:-}" ]; then
+  "$binary" -test.run Reproduces || {
+    echo "simulate: to repeat the failure: make simulate SECONDS=1"
+    exit 1
+  }
+  # One process for each processor: a process runs one goroutine at a time.
+  seeds=() each=$(((seconds + 3) / 4))
   for ((i = 0; i < $(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN); i++)); do
     seeds+=($((RANDOM * 1000000000 + RANDOM * 100000 + 1)))
-    REDLATCH_SECONDS=$each REDLATCH_SEED=${seeds[i]} "$binary" -test.v -test.timeout 0 -test.run "$searches" &
+  done
+elif [ -n "${REDLATCH_SECONDS:-}" ] && [ -z "${REDLATCH_SCHEDULES:-}" ]; then
+  seeds=("$REDLATCH_SEED") each=$REDLATCH_SECONDS # one process of an earlier search
+else
+  exec "$binary" -test.v -test.run "$searches"
+fi
+
+run() {
+  local pids=() i failed=0
+  trap 'kill "${pids[@]}" 2>/dev/null || true' EXIT # they ignore Ctrl-C
+  for i in "${!seeds[@]}"; do
+    REDLATCH_COUNT_OBJECTIONS=1 REDLATCH_SECONDS=$each REDLATCH_SEED=${seeds[i]} \
+      "$binary" -test.v -test.timeout 0 -test.run "$searches" &
     pids+=($!)
   done
   for i in "${!pids[@]}"; do
@@ -74,4 +82,5 @@ awk '/ schedules from seed / {
 }
 END { printf "simulate: %d schedules, %d a minute\n", schedules, speed }' "$log"
 sed -n 's/.*\(REDLATCH_SEED=[0-9]* REDLATCH_SCHEDULES=1\) shows.*/simulate: to repeat the failed schedule: \1 make simulate/p' "$log" | sort -u
+REDLATCH_SEARCH_LOG=$log "$binary" || status=1
 exit "$status"

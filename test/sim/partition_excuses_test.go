@@ -10,7 +10,8 @@ import (
 )
 
 // rule is what the judge demands of a client. A schedule fails as soon as a client breaks a rule,
-// unless an excuse lifts that rule. So these two tables are all that the judge tolerates.
+// unless an excuse lifts that rule. So these two tables are all that the judge tolerates, except
+// in a timed search: see partition_verdict_test.go.
 type rule string
 
 // These rules apply at the moment at which a client begins to trust a grant or a renewal, whether a
@@ -54,6 +55,9 @@ const (
 	// No other client gets a trusted lock. Only safe partitions have rivals; see judgeByRivals.
 	rivalWins rule = "rival wins"
 )
+
+// alwaysFatal are the rules that fail a timed search at once.
+var alwaysFatal = []rule{twoOwners, lateNotice, copyCount, rivalWins}
 
 // objection is a broken rule, with the facts that an excuse may ask for.
 type objection struct {
@@ -302,7 +306,7 @@ var excuses = []excuse{
 	}},
 }
 
-// object fails the schedule unless an excuse applies. It returns the name of that excuse, or "".
+// object rejects a broken rule unless an excuse applies. It returns the name of that excuse, or "".
 func (s *site) object(o objection, format string, args ...any) (excused string) {
 	for _, e := range s.excuses {
 		if slices.Contains(e.lifts, o.rule) && e.when(s, o) {
@@ -314,9 +318,17 @@ func (s *site) object(o objection, format string, args ...any) (excused string) 
 	return ""
 }
 
-// reject fails the schedule for a broken rule.
+// reject fails the schedule for a broken rule. If objections are only counted, the schedule goes
+// on, since an overlap can follow.
 func (s *site) reject(r rule, format string, args ...any) {
-	s.fail("%s: at %v, %s", r, time.Since(s.began), fmt.Sprintf(format, args...))
+	text := fmt.Sprintf("%s: at %v, %s", r, time.Since(s.began), fmt.Sprintf(format, args...))
+	switch {
+	case !s.countsObjections || slices.Contains(alwaysFatal, r):
+		s.fail("%s", text)
+	case s.firstObjection == "":
+		s.firstObjection = text
+		s.tell("OBJECTION: %s", text)
+	}
 }
 
 // excuseCounts say how often each excuse has decided, by its name.

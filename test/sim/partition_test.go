@@ -20,27 +20,34 @@ import (
 
 func TestPartitionsBreakNoRule(t *testing.T) {
 	const usual = frontEvery
-	tally := make(excuseTally)
+	tally, judged := make(excuseTally), 0
+	countsObjections := setting(t, "REDLATCH_COUNT_OBJECTIONS", 0) > 0
 	runSchedules(t, usual, func(seed uint64) outcome {
-		s, o := playRandomPartition(seed)
+		s, o := playRandomPartition(seed, countsObjections)
 		tally.add(s.excused)
+		judged++
+		if s.firstObjection != "" {
+			t.Logf(objectionLine, seed, s.firstObjection)
+		}
 		return o
 	})
+	t.Logf(judgedLine, judged)
 	tally.log(t)
 }
 
 func randomPartition(seed uint64) outcome {
-	_, o := playRandomPartition(seed)
+	_, o := playRandomPartition(seed, false)
 	return o
 }
 
-func playRandomPartition(seed uint64) (played *site, o outcome) {
+func playRandomPartition(seed uint64, countsObjections bool) (played *site, o outcome) {
 	draw := drawShape
 	if seed%frontEvery == 0 {
 		draw = drawShapeWithFront
 	}
 	o = partition(seed, draw, func(s *site) time.Duration {
 		played = s
+		s.countsObjections = countsObjections
 		return s.drawFaults()
 	})
 	return played, o
@@ -141,6 +148,9 @@ type site struct {
 
 	onCommand func(n *node, command string) // sees each command at a data server; may be nil
 	excuses   []excuse                      // in the order in which the judge tries them
+
+	countsObjections bool   // as a timed search does; see partition_verdict_test.go
+	firstObjection   string // of those that have not failed the schedule
 
 	mu      sync.Mutex // guards the rest, and what services share with the driver
 	holds   []*trusted

@@ -32,6 +32,9 @@ import (
 // One goroutine at a time runs, and memory is freed between schedules only. So the order of
 // goroutines is the same each time.
 func TestMain(m *testing.M) {
+	if log := os.Getenv("REDLATCH_SEARCH_LOG"); log != "" {
+		os.Exit(printVerdict(log))
+	}
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(1 << 30) // a schedule that never ends must not take all memory
