@@ -135,7 +135,6 @@ func (s *site) compete(client *redlatch.Client, name string, t *trusted) {
 
 func TestCopyCountAndRivalsRejectWhatTheyMust(t *testing.T) {
 	loseLock := steps(forgeGrant, after(0.5, deleteForgedLock))
-	crash := func(s *site) { s.restart(s.master, comeback{after: tick, empty: true}) }
 	for _, n := range []neighbour{
 		{"AllReplicasHaveTheWrite", "", sentinels.withReplicas(2).madeSafe(), forgeGrant},
 		{"OneReplicaLacksIt", copyCount, sentinels.withReplicas(2).madeSafe(), steps(unlinkReplica, forgeRenewal)},
@@ -143,7 +142,6 @@ func TestCopyCountAndRivalsRejectWhatTheyMust(t *testing.T) {
 		{"LockIsFreeWithSentinels", rivalWins, sentinels.madeSafe(), loseLock},
 		{"LockIsFreeInACluster", rivalWins, cluster.madeSafe(), loseLock},
 		{"LockIsFreeBehindOneAddress", rivalWins, oneAddress.madeSafe(), loseLock},
-		{"RestartDelayStopsTheRival", "", sentinels.madeSafe(), steps(forgeGrant, after(0.3, crash), after(0.6, deleteForgedLock))},
 	} {
 		t.Run(n.name, func(t *testing.T) {
 			_, o := knownPartition{n.name, n.shape.during(4), n.fault}.play(t, func(*site) {})
@@ -155,4 +153,11 @@ func TestCopyCountAndRivalsRejectWhatTheyMust(t *testing.T) {
 			require.Regexp(t, "^"+string(n.breaks)+".*forged", o.faults[0])
 		})
 	}
+}
+
+func TestRivalThatRestartDelayStopsIsNoSecondOwner(t *testing.T) {
+	fault := steps(forgeGrant, after(0.3, restartMaster), after(0.6, deleteForgedLock))
+	_, o := knownPartition{shape: sentinels.madeSafe().during(4), fault: fault}.play(t, func(*site) {})
+	require.Empty(t, o.faults)
+	require.Positive(t, o.calls["attempts of rivals"])
 }
