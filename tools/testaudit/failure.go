@@ -51,14 +51,35 @@ func (e *excerpt) String() string {
 
 // failedPackage names a package with its tests that were still running, as after a timeout or a
 // panic. written has the output of unfinished tests. Its keys are "package test".
+//
+// Most tests with unfinished subtests only wait for those, and would fill the list. So such parents
+// are named only if no other test was running.
 func failedPackage(name string, written map[string]excerpt) string {
-	var running []string
+	var running, parents []string
 	for key, output := range written {
-		if test, ok := strings.CutPrefix(key, name+" "); ok && !output.paused {
-			running = append(running, "did not end: "+test)
+		test, ok := strings.CutPrefix(key, name+" ")
+		if !ok || output.paused {
+			continue
 		}
+		if line := "did not end: " + test; hasSubtest(written, key) {
+			parents = append(parents, line)
+		} else {
+			running = append(running, line)
+		}
+	}
+	if len(running) == 0 {
+		running = parents
 	}
 	slices.Sort(running)
 	list := excerpt{lines: running[:min(len(running), maxLinesPerTest)]}
 	return "package " + name + " failed" + list.String()
+}
+
+func hasSubtest(written map[string]excerpt, parent string) bool {
+	for key := range written {
+		if strings.HasPrefix(key, parent+"/") {
+			return true
+		}
+	}
+	return false
 }

@@ -93,6 +93,20 @@ func TestTestsThatDidNotEndAreNamed(t *testing.T) {
 	}
 }
 
+func TestParentsThatWaitDoNotHideAHungTest(t *testing.T) {
+	t.Parallel()
+	parent := says("TestA", "=== RUN   TestA") + says("TestA/x", "=== PAUSE TestA/x")
+	for hung, record := range map[string]string{
+		"TestA":   parent,
+		"TestB/y": parent + says("TestB", "=== RUN   TestB") + says("TestB/y", "=== RUN   TestB/y"),
+	} {
+		got, err := audit(write(t, passed+record+`{"Action":"fail","Package":"p"}`))
+		if want := "package p failed\n    did not end: " + hung; err != nil || !slices.Equal(got, []string{want}) {
+			t.Errorf("got %q and %v, want %q", got, err, want)
+		}
+	}
+}
+
 func TestAuditRefusesWhatItCannotJudge(t *testing.T) {
 	t.Parallel()
 	missing := filepath.Join(t.TempDir(), "absent")
