@@ -19,6 +19,8 @@ type Contention struct {
 	// must not look for Outer in the caller's context then.
 	Outer *Contention
 	seen  atomic.Bool
+	// afterLock serves all members, because the user's call returns later than their calls.
+	afterLock afterLock
 
 	mu       sync.Mutex       // guards the rest
 	blame    Blame            // the sum over the members' calls
@@ -95,11 +97,17 @@ func DeadlineOf(ctx context.Context) time.Time {
 	return deadline
 }
 
-// doneOf returns the Done channel of ctx, or for a member of a multi-lock that of the outermost
-// caller. A member's own context is not cancelled during the hold.
-func doneOf(ctx context.Context) <-chan struct{} {
-	for multiLock := ContentionOf(ctx); multiLock != nil; multiLock = multiLock.Outer {
-		ctx = multiLock.Context
+// outermost returns the Contention of the multi-lock that the user has called, or nil if c is nil.
+func (c *Contention) outermost() *Contention {
+	for c != nil && c.Outer != nil {
+		c = c.Outer
 	}
-	return ctx.Done()
+	return c
+}
+
+// Acquired records that the multi-lock's call is about to return its hold.
+func (c *Contention) Acquired() {
+	if c.Outer == nil && c.Seen() {
+		c.afterLock.watch(c.Done())
+	}
 }

@@ -200,26 +200,36 @@ func TestHangUpsAtRandomTimesHarmNoOtherCall(t *testing.T) {
 	}
 }
 
-// The context is only for the wait, so each holder's context is cancelled. The queue grows to 2 s.
+// The context is only for the wait, so each holder's context is cancelled. The queue keeps growing,
+// and now and then a waiter does hang up.
 func TestCancellationAfterLockIsNoHangUp(t *testing.T) {
-	nearRedis(t, "plain", func(s *stage) {
-		client, readLog := s.logging(config.ShedAuto)
-		calls := steadily(42*msec, 8*time.Second, patience{deadline: 3 * time.Second})
-		s.play(calls, func(ctx context.Context, c *arrival, _ ...redlatch.AcquireOption) error {
-			waiting, cancel := context.WithCancel(ctx)
-			hold, err := plainLock(client).Lock(waiting)
-			cancel()
-			if err != nil {
-				return err
+	for kind, lock := range queueingKinds {
+		nearRedis(t, kind, func(s *stage) {
+			client, readLog := s.logging(config.ShedAuto)
+			calls := steadily(42*msec, 8*time.Second, patience{deadline: 10 * time.Second})
+			var leavers []*arrival
+			for at := time.Second + msec; at < 7*time.Second; at += 300 * msec {
+				leavers = append(leavers, new(handler(at, at/5)))
 			}
-			c.got = time.Since(s.began)
-			time.Sleep(handlerWork)
-			return hold.Unlock(ctx)
+			s.play(slices.Concat(calls, leavers), func(ctx context.Context, c *arrival, _ ...redlatch.AcquireOption) error {
+				waiting, cancel := context.WithCancel(ctx)
+				hold, err := lock(client).Lock(waiting)
+				cancel()
+				if err != nil {
+					return err
+				}
+				c.got = time.Since(s.began)
+				time.Sleep(handlerWork)
+				return hold.Unlock(s.Context())
+			})
+			require.Greater(s, percentWith(context.Canceled, leavers), 50.0)
+			s.requireFinished(100, calls)
+			require.NotContains(s, readLog(), hotWarning)
+			if kind != "multi" { // A multi-lock queues anew after each round.
+				s.requireInOrder(inOrderOfService(calls))
+			}
 		})
-		s.requireFinished(100, calls)
-		s.requireInOrder(inOrderOfService(calls))
-		require.NotContains(s, readLog(), hotWarning)
-	})
+	}
 }
 
 func TestHangUpsKeepAPromisedOrderAndAreLogged(t *testing.T) {

@@ -45,6 +45,10 @@ var backlogRules = []rule{
 		"c.sheds && c.cutOff", "c.sheds && (OUT || c.cutOff)",
 	},
 	{
+		"backlog: a cancellation after Lock is no hang-up", "internal/wait/afterlock.go",
+		"Store(!isClosed(done))", "Store(OUT || !isClosed(done))",
+	},
+	{
 		"backlog: hang-ups spare a waiter with a near limit", "internal/wait/hangup.go",
 		"!next.timesOutWithin(2*age)", "(OUT || !next.timesOutWithin(2*age))",
 	},
@@ -65,6 +69,7 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: an older waiter counts as patient":                {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
 	"backlog: hang-ups let younger waiters go first":            {"test/faults", "TestHotLockServesCallersThatHangUp"},
 	"backlog: hang-ups act only after a hold was cut off":       {"test/faults", "TestCancellationsAtALockThatKeepsUpChangeNothing"},
+	"backlog: a cancellation after Lock is no hang-up":          {"test/faults", "TestCancellationAfterLockIsNoHangUp"},
 	"backlog: hang-ups spare a waiter with a near limit":        {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
 	"backlog: hang-ups put a waiter back only once":             {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
 }
