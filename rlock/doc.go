@@ -30,8 +30,8 @@
 // A re-entry with WithLease or WithMaxHold resets the lease, even to a shorter one, and the owner's
 // other holds then expire earlier too; ValidUntil says when. A release that leaves other holds
 // starts that lease anew. Redisson does the same only if all calls use one RLock object. A re-entry
-// without these options, and its release, neither shorten a lease from WithLease or Extend nor
-// start it anew. The watchdog renews in time for the shortest lease.
+// without these options, and its release, neither shorten an earlier lease from WithLease or Extend
+// nor start it anew. The watchdog renews in time for the shortest lease.
 //
 // # Failure handling
 //

@@ -26,6 +26,7 @@ const chosenLease = 10 * time.Minute
 type leasedLock struct {
 	redlatch.Locker
 	t            *testing.T
+	server       *redlatchtest.Server
 	defaultLease time.Duration // the lease of a call without options
 	remaining    func(context.Context) (time.Duration, error)
 }
@@ -41,8 +42,9 @@ func eachExclusiveLock(t *testing.T, test func(t *testing.T, l leasedLock)) {
 		for maxHold, defaultLease := range defaultLeases {
 			t.Run(fmt.Sprint(kind, "/", maxHold), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c := redlatchtest.New(t).Open(config.Config{MaxHold: maxHold})
-					l := leasedLock{kinds[kind](c, "job"), t, defaultLease, rlock.New(c, "job").RemainingTTL}
+					server := redlatchtest.New(t)
+					c := server.Open(config.Config{MaxHold: maxHold})
+					l := leasedLock{kinds[kind](c, "job"), t, server, defaultLease, rlock.New(c, "job").RemainingTTL}
 					if kind == "write" {
 						l.remaining = rwlock.New(c, "job").Write().RemainingTTL
 					}
@@ -209,6 +211,36 @@ func TestRandomReentriesAreNeverValidBeyondTheTTL(t *testing.T) {
 			for _, hold := range holds {
 				require.LessOrEqual(t, time.Until(hold.ValidUntil()), ttl, "step %d", step)
 			}
+		}
+	})
+}
+
+// The inner release sets the rest of the fixed lease, which must not postpone the renewals.
+func TestRenewedHoldUnderAFixedLeaseNoticesItsLossInTime(t *testing.T) {
+	t.Parallel()
+	eachExclusiveLock(t, func(t *testing.T, l leasedLock) {
+		renewed := fixture.TakeAs(t, fixture.Take(t, l, redlatch.WithLease(chosenLease)).Context(), l)
+		l.reenter(renewed)
+		l.server.Lose("job")
+		time.Sleep(l.defaultLease / 2)
+		require.ErrorIs(t, renewed.Err(), redlatch.ErrLost)
+	})
+}
+
+func TestCancelledReentryDoesNotRestartAFixedLease(t *testing.T) {
+	t.Parallel()
+	eachExclusiveLock(t, func(t *testing.T, l leasedLock) {
+		outer := fixture.Take(t, l, redlatch.WithLease(chosenLease))
+		l.server.Delay(2 * time.Millisecond)
+		for left := chosenLease - time.Minute; left > chosenLease/2; left -= time.Minute {
+			time.Sleep(time.Minute - time.Second)
+			ctx, cancel := context.WithTimeout(outer.Context(), time.Millisecond)
+			_, err := l.Lock(ctx)
+			cancel()
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			time.Sleep(time.Second)
+			require.InDelta(t, left.Seconds(), l.ttl().Seconds(), 1)
+			require.NoError(t, outer.Err())
 		}
 	})
 }
