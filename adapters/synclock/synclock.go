@@ -4,6 +4,7 @@ package synclock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 //
 // From then on each Lock panics with this error, and Unlock does nothing. So the error also comes
 // out of the Wait of a sync.Cond, which calls Lock when its caller has already deferred an Unlock.
+// Unless a Lock has failed, Unlock panics if the sync.Locker is not locked.
 //
 // Unlock releases the lock, and can't report a loss. After a loss, goroutines that share the
 // sync.Locker still exclude each other, but not other processes. If you can, use redlatch.Run,
@@ -42,17 +44,19 @@ type locker struct {
 
 func (l *locker) Lock() {
 	l.inside <- struct{}{}
+	if l.err != nil {
+		<-l.inside
+		panic(l.err)
+	}
+	err := errPanicked // stays so when a caller's code panics
 	defer func() {
-		if l.err != nil {
+		if err != nil {
+			l.err = err
 			<-l.inside
 		}
 	}()
-	if l.err == nil {
-		l.err = errPanicked // stays so when a caller's code panics
-		l.hold, l.err = l.acquire()
-	}
-	if l.err != nil {
-		panic(l.err)
+	if l.hold, err = l.acquire(); err != nil {
+		panic(err)
 	}
 }
 
@@ -76,7 +80,12 @@ func (l *locker) Unlock() {
 	if l.err != nil {
 		return
 	}
+	hold := l.hold
+	if hold == nil {
+		panic(fmt.Errorf("synclock: Unlock of %q, which is not locked", l.lock.Name()))
+	}
+	l.hold = nil
 	// Without an answer the lock is released in the background.
-	_ = l.hold.Unlock(context.WithoutCancel(l.ctx))
+	_ = hold.Unlock(context.WithoutCancel(l.ctx))
 	<-l.inside
 }

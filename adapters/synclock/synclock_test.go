@@ -118,3 +118,28 @@ func TestPanicInACallersCodeKeepsNobodyWaiting(t *testing.T) {
 	require.Panics(t, l.Lock)
 	l.Unlock()
 }
+
+func TestUnlockWithoutTheLockPanics(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const cause = `synclock: Unlock of "count", which is not locked`
+		server := redlatchtest.New(t)
+		l := synclock.New(t.Context(), rlock.New(server.Client(), "count"))
+		require.PanicsWithError(t, cause, l.Unlock, "before the first Lock")
+		for range 2 { // the panic leaves the sync.Locker usable
+			l.Lock()
+			require.Contains(t, server.Keys(), "count")
+			l.Unlock()
+			require.PanicsWithError(t, cause, l.Unlock)
+		}
+
+		java := redlatchtest.Hold(t, rlock.New(server.Java(), "count"))
+		var waiter sync.WaitGroup
+		waiter.Go(l.Lock)
+		synctest.Wait()
+		require.PanicsWithError(t, cause, l.Unlock, "while another goroutine waits")
+		require.NoError(t, java.Unlock(t.Context()))
+		waiter.Wait()
+		l.Unlock()
+	})
+}
