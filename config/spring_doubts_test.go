@@ -121,3 +121,20 @@ func TestTheFetchedTextHasTheLimitOfAFile(t *testing.T) {
 	_, _, err := config.LoadFile(path, config.FileOptions{Fetched: strings.Repeat("a=b\n", 1<<15)})
 	require.ErrorContains(t, err, "the fetched text is too long")
 }
+
+func TestFieldsOfOneSectionAreNoDuplicates(t *testing.T) {
+	const servers, unknown = "redisson.single-server-config.address: redis://a.test:6379\n", "is unknown and passed over"
+	for section, unknowns := range map[string]int{"lock": 2, "single-server-config.pool": 2, "event-loop-group": 0} {
+		key := "redisson." + section
+		for _, s := range []springtest.Service{
+			{Files: application(servers + key + ":\n  a: 1\n  b: 2")},
+			{Files: application(servers), Env: []string{"JAVA_TOOL_OPTIONS=-D" + key + ".a=1 -D" + key + ".b=2"}},
+		} {
+			s.Load, s.PropertyPrefix = "application.yml", "redisson"
+			_, warnings, err := s.InGo(s.Write(t))
+			require.NoError(t, err)
+			require.NotContains(t, lines(warnings), "twice")
+			require.Equal(t, unknowns, strings.Count(lines(warnings), unknown), lines(warnings))
+		}
+	}
+}

@@ -186,20 +186,21 @@ func (r *Reader) nearestSection(v yamltree.Value) string {
 }
 
 // readAll reads the entries of one mapping. If a key occurs twice, the last entry wins, as in
-// Redisson.
+// Redisson. The properties lock.a and lock.b are entries with one name, but with different keys.
 func (r *Reader) readAll(here place, entries []yamltree.Value) {
 	last := map[string]int{}
 	for i, v := range entries {
-		if before, twice := last[v.Name]; twice {
+		if before, twice := last[v.Name]; twice && entries[before].Key == v.Key {
 			r.Warn(v.Position, fmt.Sprintf("is there twice; this one counts, not the one on line %d", entries[before].Line))
 		}
 		last[v.Name] = i
 	}
 	for i, v := range entries {
-		if last[v.Name] != i {
+		k, known := keys[v.Name]
+		if winner := last[v.Name]; winner != i && (known || entries[winner].Key == v.Key) {
 			continue
 		}
-		switch k, known := keys[v.Name]; {
+		switch {
 		case isUnspacedSetting(here, v):
 			v.Key, _, _ = strings.Cut(v.Key, ":") // the rest may be a password
 			r.Refuse(v.Position, "has no space after its colon, so it is no setting in YAML", "add the space")
