@@ -1,16 +1,19 @@
 // Package gocron lets the schedulers of several processes share their jobs, with
 // github.com/go-co-op/gocron/v2. Java services can take part with Redisson's getLock.
 //
-// With a [Locker], each run of a CronJob is done by whoever gets its lock:
+// With a [Locker], each run of a CronJob is done by whoever gets its lock. Give each job its own
+// Locker, with a minimum hold of half the job's shortest interval:
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 //		return rlock.New(client, "lock:job:"+job)
-//	}, redlatch.WithMinHold(15*time.Second)).RetryFor(5 * time.Second)
-//	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
+//	}, redlatch.WithMinHold(12*time.Hour)).RetryFor(10 * time.Second)
+//	_, err := scheduler.NewJob(cron.CronJob("0 3 * * *", false), cron.NewTask(report),
+//		cron.WithName("report"), cron.WithDistributedJobLocker(locker))
 //
 // With an [Elector], one process does all jobs until it ends:
 //
-//	elector := gocron.NewElector(ctx, rlock.New(client, "lock:scheduler"))
+//	// With a signal's context, the next leader would start while jobs still run here.
+//	elector := gocron.NewElector(context.Background(), rlock.New(client, "lock:scheduler"))
 //	defer elector.Close()
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedElector(elector))
 //
@@ -22,6 +25,8 @@
 // If the servers are away when a job is due, and stay away for longer than [Locker.RetryFor]
 // allows, no process does this run. With a Locker, the function in cron.AfterLockError gets the
 // error. It also gets redlatch.ErrNotAcquired when another process does the run.
+//
+// With an Elector, runs are skipped between a leader's crash and the end of its lease.
 //
 // A job does not learn that its lock or the leadership is lost, and another process may begin the
 // next run. A long job does its work in redlatch.Run, with a lock of another name. The context of
@@ -55,10 +60,11 @@ var _ gocron.Locker = (*Locker)(nil)
 // NewLocker makes a Locker. newLock gives the lock for the name of a job. So each job needs a name
 // of its own, see gocron.WithName.
 //
-// Clocks differ, and a job may take only a moment. Use redlatch.WithMinHold with a time that is
-// longer than that difference and shorter than the interval of the jobs. Otherwise a second process
-// may do the same run. A failed job keeps its minimum hold too, so a retry within that time is
-// skipped: retry inside the job.
+// Use redlatch.WithMinHold with half the job's shortest interval, and pass the Locker to gocron's
+// WithDistributedJobLocker. The wait in the queue of WithLimitConcurrentJobs, the difference
+// between the hosts' clocks and [Locker.RetryFor] must together stay below that minimum hold.
+// Otherwise a late process repeats the run. During the minimum hold, a rerun by hand is skipped,
+// even after a failed run: retry inside the job.
 //
 // Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, the waits of a process that loses
 // add up, until it finds the lock of a later job free again and repeats that job.
@@ -67,8 +73,9 @@ func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.Acquir
 }
 
 // RetryFor returns a Locker that repeats its attempts for d while the servers fail, so that a short
-// outage costs no run. It never waits for a lock that another process has. Add d to the time of
-// redlatch.WithMinHold. With a d of 0 or less, there is one attempt.
+// outage costs no run. It never waits for a lock that another process has. A d of 10 s outlasts
+// the default failover pause after a replica has stopped. Keep d below the minimum hold, as
+// [NewLocker] says. With a d of 0 or less, there is one attempt.
 func (l *Locker) RetryFor(d time.Duration) *Locker {
 	retrying := *l
 	retrying.retryFor = d
@@ -129,6 +136,9 @@ var _ gocron.Elector = (*Elector)(nil)
 // NewElector begins to wait for the lock, and leads while it holds it. The end of ctx, Close or the
 // end of the client ends that, and so does a lock or an option that can never work. After all other
 // errors it tries again.
+//
+// Do not pass a context that a signal ends: the next leader would start while jobs still run here.
+// Call Close after the scheduler's Shutdown, which waits for jobs up to gocron's WithStopTimeout.
 func NewElector(ctx context.Context, lock redlatch.Locker, opts ...redlatch.AcquireOption) *Elector {
 	ctx, end := context.WithCancel(ctx)
 	e := &Elector{answered: make(chan struct{}), end: end, ended: make(chan struct{})}

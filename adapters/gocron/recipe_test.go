@@ -20,20 +20,84 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// withScheduler has the code of docs/recipes.md, which test/docs checks.
-func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
+// addJob is the code of docs/recipes.md, which test/docs checks.
+func addJob(scheduler cron.Scheduler, client *redlatch.Client, name, crontab string,
+	shortestInterval time.Duration, task cron.Task,
+) (cron.Job, error) {
 	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 		return rlock.New(client, "lock:job:"+job)
-	}, redlatch.WithMinHold(15*time.Second)).RetryFor(5 * time.Second)
-	scheduler, err := cron.NewScheduler(cron.WithDistributedLocker(locker))
+	}, redlatch.WithMinHold(shortestInterval/2)).RetryFor(10 * time.Second)
+	return scheduler.NewJob(cron.CronJob(crontab, false), task,
+		cron.WithName(name), cron.WithDistributedJobLocker(locker))
+}
+
+// withScheduler calls use with a scheduler that has one daily job.
+func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
+	scheduler, err := cron.NewScheduler(cron.WithLocation(time.UTC))
 	if err != nil {
 		return err
 	}
-	_, err = scheduler.NewJob(cron.CronJob("0 3 * * *", false), cron.NewTask(report), cron.WithName("report"))
+	_, err = addJob(scheduler, client, "report", "0 23 * * *", 24*time.Hour, cron.NewTask(report))
 	if err == nil {
 		use(scheduler)
 	}
 	return errors.Join(err, scheduler.Shutdown())
+}
+
+// countedJob counts its runs in all pods.
+type countedJob struct {
+	crontab         string
+	interval, takes time.Duration
+	runs            atomic.Int32
+}
+
+// runPods runs three pods with a limit of two concurrent jobs, from midnight until after 00:10.
+func runPods(t *testing.T, jobs ...*countedJob) {
+	t.Helper()
+	server := redlatchtest.New(t)
+	for range 3 {
+		client := server.Client()
+		scheduler, err := cron.NewScheduler(cron.WithLocation(time.UTC), cron.WithLimitConcurrentJobs(2, cron.LimitModeWait))
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, scheduler.Shutdown()) })
+		for i, job := range jobs {
+			_, err := addJob(scheduler, client, fmt.Sprint("job", i), job.crontab, job.interval, cron.NewTask(func() {
+				job.runs.Add(1)
+				time.Sleep(job.takes)
+			}))
+			require.NoError(t, err)
+		}
+		scheduler.Start()
+	}
+	time.Sleep(10*time.Minute + 30*time.Second)
+}
+
+// gocron asks for a lock when the job leaves its queue, long after another pod has done the job.
+func TestQueuedJobsRunOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		jobs := make([]*countedJob, 12)
+		for i := range jobs {
+			jobs[i] = &countedJob{crontab: "3 0 * * *", interval: 24 * time.Hour, takes: 20 * time.Second}
+		}
+		runPods(t, jobs...)
+		for i, job := range jobs {
+			assert.EqualValues(t, 1, job.runs.Load(), "job %d", i)
+		}
+	})
+}
+
+func TestFrequentJobMissesNoRunBesideADailyJob(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		daily := &countedJob{crontab: "3 0 * * *", interval: 24 * time.Hour, takes: 2 * time.Minute}
+		frequent := &countedJob{crontab: "* * * * *", interval: time.Minute, takes: time.Second}
+		yearly := &countedJob{crontab: "5 0 1 1 *", interval: 365 * 24 * time.Hour}
+		runPods(t, daily, frequent, yearly)
+		require.EqualValues(t, 1, daily.runs.Load())
+		require.EqualValues(t, 10, frequent.runs.Load())
+		require.EqualValues(t, 1, yearly.runs.Load(), "half a year is a valid minimum hold")
+	})
 }
 
 func TestRetryOfAFailedJobIsSkippedWithinTheMinimumHold(t *testing.T) {
@@ -44,11 +108,13 @@ func TestRetryOfAFailedJobIsSkippedWithinTheMinimumHold(t *testing.T) {
 			runs.Add(1)
 			return errors.New("no paper")
 		}
-		require.NoError(t, withScheduler(redlatchtest.New(t).Client(), report, func(scheduler cron.Scheduler) {
+		server := redlatchtest.New(t)
+		require.NoError(t, withScheduler(server.Client(), report, func(scheduler cron.Scheduler) {
 			scheduler.Start()
-			for _, want := range []int32{1, 1, 2} { // after 0, 8 and 16 s
+			for _, want := range []int32{1, 1, 2} { // after 0, 7 and 14 hours
 				require.NoError(t, scheduler.Jobs()[0].RunNow())
-				time.Sleep(8 * time.Second)
+				time.Sleep(time.Second)
+				server.Advance(7 * time.Hour)
 				require.Equal(t, want, runs.Load())
 			}
 		}))
@@ -58,7 +124,7 @@ func TestRetryOfAFailedJobIsSkippedWithinTheMinimumHold(t *testing.T) {
 func TestOneProcessDoesTheRunIfRedisStallsWhenItIsDue(t *testing.T) {
 	t.Parallel()
 	for _, frozen := range []bool{false, true} {
-		for _, stall := range []time.Duration{0, 200 * time.Millisecond, 3500 * time.Millisecond} {
+		for _, stall := range []time.Duration{0, 200 * time.Millisecond, 3500 * time.Millisecond, 8 * time.Second} {
 			t.Run(fmt.Sprint("frozen ", frozen, " for ", stall), func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
