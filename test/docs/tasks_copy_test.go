@@ -79,10 +79,10 @@ func rebuildEntry(ctx context.Context, client *redlatch.Client,
 			err = fmt.Errorf("rebuilding %q: panic: %v", key, reason)
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, time.Minute) // for the wait and the rebuild
-	defer cancel()
 	lock := rlock.New(client, "lock:rebuild:"+url.QueryEscape(key)) // a cluster refuses some braces
 	err = redlatch.Run(ctx, lock, func(ctx context.Context) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute) // starts after the wait
+		defer cancel()
 		var found bool
 		if value, found, err = cache.Get(ctx, key); found || err != nil {
 			return err // if found, another pod has rebuilt the entry
@@ -91,7 +91,7 @@ func rebuildEntry(ctx context.Context, client *redlatch.Client,
 			return err
 		}
 		return cache.Set(ctx, key, value)
-	})
+	}, redlatch.WithWait(time.Minute))
 	return value, err
 }
 
@@ -108,7 +108,9 @@ func payOnce(ctx context.Context, client *redlatch.Client, results Store, custom
 	}
 	ctx = context.WithoutCancel(ctx) // finish even if the caller leaves; give pay its own timeout
 	err = redlatch.Run(ctx, rlock.New(client, "lock:payment:"+payment), func(ctx context.Context) (err error) {
-		if result, found, err = results.Get(ctx, payment); found || err != nil {
+		lookup, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if result, found, err = results.Get(lookup, payment); found || err != nil {
 			return err // if found, an earlier request has paid meanwhile
 		}
 		if result, err = pay(ctx); err != nil {
