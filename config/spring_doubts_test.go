@@ -138,3 +138,12 @@ func TestFieldsOfOneSectionAreNoDuplicates(t *testing.T) {
 		}
 	}
 }
+
+func TestFieldThatHidesASettingGetsAWarning(t *testing.T) {
+	s := springtest.Service{Load: "application.yml", PropertyPrefix: "redisson", Files: application(
+		"redisson.single-server-config.address: redis://a.test:6379\n" +
+			"redisson.codec: org.redisson.client.codec.StringCodec\nredisson.codec.x: 1")}
+	_, warnings, err := s.InGo(s.Write(t))
+	require.NoError(t, err)
+	require.Contains(t, lines(warnings), "twice")
+}

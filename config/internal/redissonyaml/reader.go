@@ -185,12 +185,17 @@ func (r *Reader) nearestSection(v yamltree.Value) string {
 	return ""
 }
 
+// overlap reports whether two keys are equal, or whether one key lies below the other key.
+func overlap(a, b string) bool {
+	return strings.HasPrefix(a+".", b+".") || strings.HasPrefix(b+".", a+".")
+}
+
 // readAll reads the entries of one mapping. If a key occurs twice, the last entry wins, as in
 // Redisson. The properties lock.a and lock.b are entries with one name, but with different keys.
 func (r *Reader) readAll(here place, entries []yamltree.Value) {
 	last := map[string]int{}
 	for i, v := range entries {
-		if before, twice := last[v.Name]; twice && entries[before].Key == v.Key {
+		if before, twice := last[v.Name]; twice && overlap(entries[before].Key, v.Key) {
 			r.Warn(v.Position, fmt.Sprintf("is there twice; this one counts, not the one on line %d", entries[before].Line))
 		}
 		last[v.Name] = i
