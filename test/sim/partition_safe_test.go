@@ -30,7 +30,13 @@ const (
 )
 
 func TestSafePartitionsHaveOneOwner(t *testing.T) {
-	runSchedules(t, uint64(len(safeModes)), safePartition)
+	locks := 0
+	runSchedules(t, uint64(len(safeModes)), func(seed uint64) outcome {
+		o := safePartition(seed)
+		locks += o.calls["locks"]
+		return o
+	})
+	require.Positive(t, locks, "without a grant, nothing was judged")
 }
 
 func safePartition(seed uint64) outcome {

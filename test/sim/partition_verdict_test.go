@@ -14,9 +14,11 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -107,6 +109,12 @@ func TestVerdictCountsOverTheWholeSearch(t *testing.T) {
 func TestSearchFailsAtOnceOnlyOnAnOverlapOrTheCopyCount(t *testing.T) {
 	forgeUnconfirmed := steps(slowReplica, forgeGrant)
 	overlap := steps(promoteReplica, after(1.5, forgeGrant), after(2, crownReplica))
+	strand := func(s *site) { s.cutOff(silently, forGood, s.master, s.services[0]) }
+	delayReplica := func(s *site) { s.members[1].detour = 2 * time.Second }
+	prolonged := steps(unlinkReplica, forgeRenewal, after(0.5, strand), after(9, renewForgery), after(13, renewForgery))
+	renewed := steps(delayReplica, forgeGrant, after(0.3, unlinkReplica), after(2.5, renewForgery), after(2.9, strand))
+	quickSentinels := sentinels.during(16)
+	quickSentinels.downAfter = 2 * time.Second
 	for _, c := range []struct {
 		name           string
 		shape          shape
@@ -117,6 +125,8 @@ func TestSearchFailsAtOnceOnlyOnAnOverlapOrTheCopyCount(t *testing.T) {
 		{"WrongWrite", sentinels, forgeUnconfirmed, missingCopy, ""},
 		{"ExcusedOverlap", listed.unchecked(), overlap, "", ""},
 		{"OverlapByAWrongWrite", listed, overlap, knownFailover, twoOwners},
+		{"OverlapThatWrongRenewalsProlong", quickSentinels, prolonged, possiblePromotion, twoOwners},
+		{"OverlapByARenewedWrongGrant", quickSentinels, renewed, missingCopy, twoOwners},
 		{"OverlapAfterAnObjection", sentinels, steps(stopLocking, forgeGrant, after(5, deleteForgedLock)), locksStop, twoOwners},
 		{"OverlapThatLasts", cluster.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver)), "", lateNotice},
 		{"TooFewCopies", sentinels.demanding(1), forgeUnconfirmed, missingCopy, copyCount},
@@ -129,4 +139,18 @@ func TestSearchFailsAtOnceOnlyOnAnOverlapOrTheCopyCount(t *testing.T) {
 			require.Equal(t, c.fatal, rule(fatal))
 		})
 	}
+}
+
+// renewForgery renews the forged hold at the first master, in its client's name.
+func renewForgery(s *site) {
+	master := s.members[0]
+	_, _ = master.server.Do("PEXPIRE", s.forgery, milliseconds(probeLease))
+	var forged *trusted
+	s.locked(func() {
+		forged = s.holds[slices.IndexFunc(s.holds, func(t *trusted) bool { return t.key == s.forgery })]
+		forged.writeAt(master)
+	})
+	s.after(farAway+tick/10, func() {
+		s.locked(func() { forged.forged = forged.written.Add(probeLease - time.Second) })
+	})
 }
