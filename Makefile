@@ -198,7 +198,7 @@ ALERT_TABLE := TestEachCauseFiresItsAlertAndHealthyUseFiresNone
 test-modules:
 	@scripts/setup.sh go cc redis java maven prometheus postgres mariadb
 	@for module in $(MODULES); do $(call tested,$$module,$${module//\//-},$(TESTFLAGS) -skip $(ALERT_TABLE) ./...); done
-	@$(call tested,observe/prometheus,alerts,$(NORACE) -run $(ALERT_TABLE) .)
+	@$(call tested,observe/prometheus,alerts,$(NORACE) $(SHORT_TIMEOUT) -run $(ALERT_TABLE) .)
 
 linter:
 	@scripts/lint.sh install
