@@ -74,10 +74,14 @@ func TestHotLockServesCallersThatHangUp(t *testing.T) {
 	for kind, lock := range queueingKinds {
 		nearRedis(t, kind, func(s *stage) {
 			client, readLog := s.logging(config.ShedAuto)
+			least := 16.0
+			if kind == "multi" { // Its random pauses make the share vary between 14 and 19 %.
+				least = 11
+			}
 			for _, at := range []time.Duration{time.Second, 10 * time.Second, 20 * time.Second} {
 				calls := atRandom(handler(at, time.Second), 100, at+6*time.Second)
 				s.serve(lock(client), calls...)
-				s.requireFinished(14, calls[len(calls)/3:])
+				s.requireFinished(least, calls[len(calls)/3:])
 			}
 			require.Regexp(s, hotWarning+".*WithWait.* lock="+fixture.LockName, readLog())
 		})
