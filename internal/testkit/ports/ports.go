@@ -29,11 +29,11 @@ func WithLock(ctx context.Context, lock redlatch.Locker, wait, lease time.Durati
 // CommitIfHeld asks isHeldByCurrentThread() before a commit.
 func CommitIfHeld(ctx context.Context, lock *rlock.Lock, hold *redlatch.Hold, commit func() error) error {
 	held, err := lock.IsHeldBy(ctx, hold.Owner())
-	if err != nil {
-		return cmp.Or(hold.Err(), err)
-	}
-	if !held {
+	if err == nil && !held {
 		return redlatch.ErrLost
+	}
+	if err := cmp.Or(hold.Err(), err); err != nil {
+		return err
 	}
 	return commit()
 }

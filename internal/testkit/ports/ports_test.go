@@ -39,9 +39,12 @@ func TestCommitAfterTheLeaseReportsTheLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lock := rlock.New(redlatchtest.New(t).Client(), key)
 		hold := fixture.Take(t, lock, redlatch.WithLease(time.Second))
-		time.Sleep(2 * time.Second)
-		for _, ctx := range []context.Context{hold.Context(), t.Context()} {
-			require.ErrorIs(t, ports.CommitIfHeld(ctx, lock, hold, func() error { return nil }), redlatch.ErrLost)
+		<-hold.Lost()
+		for range 2 { // at first, Redis still has the lock for the safety margin
+			for _, ctx := range []context.Context{hold.Context(), t.Context()} {
+				require.ErrorIs(t, ports.CommitIfHeld(ctx, lock, hold, func() error { return nil }), redlatch.ErrLost)
+			}
+			time.Sleep(time.Second)
 		}
 	})
 }
