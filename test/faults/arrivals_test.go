@@ -108,7 +108,7 @@ func steadily(interval, end time.Duration, p patience) (calls []*arrival) {
 // atRandom is a timetable of copies of a call, at that rate a second from the call's time until
 // end. The same arguments give the same times.
 func atRandom(call arrival, rate float64, end time.Duration) (calls []*arrival) {
-	random := rand.New(rand.NewPCG(uint64(rate), uint64(call.at)))
+	random := rand.New(rand.NewPCG(uint64(rate), uint64(call.at))) //nolint:gosec // a time is not negative
 	for call.at < end {
 		calls = append(calls, new(call))
 		call.at += time.Microsecond + time.Duration(random.ExpFloat64()/rate*float64(time.Second))

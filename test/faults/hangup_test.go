@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -159,8 +160,9 @@ func TestCancelledGroupsFailNoOtherCall(t *testing.T) {
 	nearRedis(t, "plain", func(s *stage) {
 		var groups []*arrival
 		for at := period; at < end; at += period {
-			for i := range time.Duration(30) {
-				groups = append(groups, new(handler(at+i*300*time.Microsecond, cancelled-i*299*time.Microsecond)))
+			for i := range 30 {
+				later := time.Duration(i) * time.Microsecond
+				groups = append(groups, new(handler(at+300*later, cancelled-299*later)))
 			}
 		}
 		client, readLog := s.logging(config.ShedAuto)
@@ -246,8 +248,8 @@ func TestHangUpsKeepAPromisedOrderAndAreLogged(t *testing.T) {
 			s.warmUp(promised.lock(client), msec)
 			var calls, patient []*arrival
 			// The calls are over a round trip apart, so they reach Redis in their order.
-			for i := range time.Duration(250) {
-				c := new(handler(i*23*msec, time.Second+i%3*20*msec))
+			for i := range 250 {
+				c := new(handler(time.Duration(i)*23*msec, time.Second+time.Duration(i%3)*20*msec))
 				calls = append(calls, c)
 				if i%20 == 0 {
 					c.cancel = 3 * time.Second
@@ -263,13 +265,13 @@ func TestHangUpsKeepAPromisedOrderAndAreLogged(t *testing.T) {
 
 // A pool's queue never empties. After 5 s of long holds, all calls have just enough time again.
 func TestPoolOfWorkersRecoversFromHangUps(t *testing.T) {
-	for _, workers := range []time.Duration{6, 9, 16, 40} {
-		nearRedis(t, fmt.Sprint(int(workers)), func(s *stage) {
+	for _, workers := range []int{6, 9, 16, 40} {
+		nearRedis(t, strconv.Itoa(workers), func(s *stage) {
 			var pool sync.WaitGroup
 			for i := range workers {
 				pool.Go(func() {
-					for now := i * 7 * msec; now < 20*time.Second; now = time.Since(s.began) {
-						c := &arrival{at: now, patience: patience{cancel: time.Second}, work: 900*msec/workers - 3*msec}
+					for now := time.Duration(i) * 7 * msec; now < 20*time.Second; now = time.Since(s.began) {
+						c := &arrival{at: now, patience: patience{cancel: time.Second}, work: 900*msec/time.Duration(workers) - 3*msec}
 						if now < 5*time.Second {
 							c.work *= 3
 						}

@@ -41,6 +41,7 @@ func eachExclusiveLock(t *testing.T, test func(t *testing.T, l leasedLock)) {
 	for _, kind := range []string{"plain", "fair", "fenced", "write", "multi"} {
 		for maxHold, defaultLease := range defaultLeases {
 			t.Run(fmt.Sprint(kind, "/", maxHold), func(t *testing.T) {
+				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
 					server := redlatchtest.New(t)
 					c := server.Open(config.Config{MaxHold: maxHold})
