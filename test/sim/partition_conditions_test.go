@@ -40,24 +40,18 @@ func (s *site) backupsPassForReplicas(w *write) bool {
 }
 
 // missingSince is when a replica went missing at the master of the write. That time is still to
-// come for a replica that is there, and long ago for one that has never been there.
-func (w *write) missingSince(n *node) time.Time { return w.writer.stayOf(n).waitBegan.Add(tick) }
-
-// noteWaits runs at each tick, when it is known which followers are there. If another follower has
-// gone just before a replica goes, one WAIT can wait for that follower and show both losses.
-func (n *node) noteWaits() {
-	now := time.Now()
-	began := now
-	for _, other := range n.followers {
-		if now.Sub(other.wasThere) <= backedFor {
-			began = earliest(began, latest(other.wasThere, now.Add(-longestWait)))
+// come for a replica that is there, and long ago for one that has never been there. If another
+// follower has gone just before, one WAIT can wait for that follower and show both losses, so the
+// start of that WAIT counts.
+func (w *write) missingSince(n *node) time.Time {
+	own := w.writer.stayOf(n).wasThere
+	first := own
+	for _, other := range w.writer.followers {
+		if own.Sub(other.wasThere) <= backedFor {
+			first = earliest(first, latest(other.wasThere, own.Add(-longestWait)))
 		}
 	}
-	for _, follower := range n.followers {
-		if follower.wasThere.Equal(now) {
-			follower.waitBegan = began
-		}
-	}
+	return first.Add(tick)
 }
 
 // longestWait is the default of SlavesSyncTimeout.

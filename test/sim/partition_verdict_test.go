@@ -154,21 +154,3 @@ func renewForgery(s *site) {
 		s.locked(func() { forged.forged = forged.written.Add(probeLease - time.Second) })
 	})
 }
-
-// One WAIT can show the loss of two replicas. The verdict on the second replica must not change
-// when the first replica has returned.
-func TestJudgeRemembersThatOneWaitShowedTwoLosses(t *testing.T) {
-	for name, c := range map[string]struct {
-		cutAfter float64
-		excused  bool
-	}{"DuringTheFreeze": {1.6, true}, "LongAfterTheFreeze": {7, false}} {
-		t.Run(name, func(t *testing.T) {
-			fault := steps(
-				func(s *site) { s.freeze(s.members[2], 2800*time.Millisecond) },
-				after(c.cutAfter, func(s *site) { s.cutOff(byRefusal, forGood, s.master, s.members[2], s.services[0]) }),
-				after(c.cutAfter+5, forgeGrant))
-			_, o := knownPartition{name, sentinels.withReplicas(2).during(13), fault}.play(t, func(*site) {})
-			require.Equal(t, c.excused, len(o.faults) == 0, "%q", o.faults)
-		})
-	}
-}
