@@ -113,6 +113,10 @@ func TestSearchFailsAtOnceOnlyOnAnOverlapOrTheCopyCount(t *testing.T) {
 	delayReplica := func(s *site) { s.members[1].detour = 2 * time.Second }
 	prolonged := steps(unlinkReplica, forgeRenewal, after(0.5, strand), after(9, renewForgery), after(13, renewForgery))
 	renewed := steps(delayReplica, forgeGrant, after(0.3, unlinkReplica), after(2.5, renewForgery), after(2.9, strand))
+	brief := steps(promoteReplica, crownReplica, after(1.5, steps(forgeGrant, endForgeryBeforeTheNextTick)))
+	emptyReplica := func(s *site) { s.restart(s.members[1], comeback{after: tick, empty: true}) }
+	emptied := steps(forgeGrant, after(0.5, steps(unlinkReplica, emptyReplica)), after(1, strand),
+		after(2, steps(promoteReplica, crownReplica)), after(15, renewForgery))
 	quickSentinels := sentinels.during(16)
 	quickSentinels.downAfter = 2 * time.Second
 	for _, c := range []struct {
@@ -127,6 +131,8 @@ func TestSearchFailsAtOnceOnlyOnAnOverlapOrTheCopyCount(t *testing.T) {
 		{"OverlapByAWrongWrite", listed, overlap, knownFailover, twoOwners},
 		{"OverlapThatWrongRenewalsProlong", quickSentinels, prolonged, possiblePromotion, twoOwners},
 		{"OverlapByARenewedWrongGrant", quickSentinels, renewed, missingCopy, twoOwners},
+		{"OverlapBetweenTwoTicks", listed, brief, knownFailover, twoOwners},
+		{"OverlapByAWrongRenewalAfterARestart", sentinels.during(30), emptied, possiblePromotion, twoOwners},
 		{"OverlapAfterAnObjection", sentinels, steps(stopLocking, forgeGrant, after(5, deleteForgedLock)), locksStop, twoOwners},
 		{"OverlapThatLasts", cluster.unchecked(), steps(unlinkReplica, forgeGrant, after(0.2, failOver)), "", lateNotice},
 		{"TooFewCopies", sentinels.demanding(1), forgeUnconfirmed, missingCopy, copyCount},
@@ -152,5 +158,15 @@ func renewForgery(s *site) {
 	})
 	s.after(farAway+tick/10, func() {
 		s.locked(func() { forged.forged = forged.written.Add(probeLease - time.Second) })
+	})
+}
+
+func endForgeryBeforeTheNextTick(s *site) {
+	s.after(farAway+3*tick/10, func() {
+		s.locked(func() {
+			for _, t := range s.holds {
+				t.over = t.over || t.key == s.forgery
+			}
+		})
 	})
 }
