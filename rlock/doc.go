@@ -31,7 +31,8 @@
 // other holds then expire earlier too; ValidUntil says when. A release that leaves other holds
 // starts that lease anew. Redisson does the same only if all calls use one RLock object. A re-entry
 // without these options, and its release, neither shorten an earlier lease from WithLease or Extend
-// nor start it anew. The watchdog renews in time for the shortest lease.
+// nor start it anew. After such a re-entry, even a failed one, no release starts that lease anew.
+// The watchdog renews in time for the shortest lease.
 //
 // # Failure handling
 //

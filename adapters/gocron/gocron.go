@@ -65,7 +65,8 @@ var _ gocron.Locker = (*Locker)(nil)
 // between the hosts' clocks and [Locker.RetryFor] must together stay below that minimum hold.
 // Otherwise a late process repeats the run. During the minimum hold, a rerun by hand is skipped,
 // even after a failed run: retry inside the job. A run by hand begins a minimum hold too, which can
-// skip the next scheduled run.
+// skip the next scheduled run. After a change of the schedule, the old minimum hold skips the new
+// runs until it ends, or until ForceUnlock or the tool's unlock command frees the lock.
 //
 // Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, the waits of a process that loses
 // add up, until it finds the lock of a later job free again and repeats that job.
