@@ -19,8 +19,8 @@ type Contention struct {
 	// must not look for Outer in the caller's context then.
 	Outer *Contention
 	seen  atomic.Bool
-	// afterLock serves all members, because the user's call returns later than their calls.
-	afterLock afterLock
+	// call serves all members of the outermost multi-lock, in all rounds.
+	call userCall
 
 	mu       sync.Mutex       // guards the rest
 	blame    Blame            // the sum over the members' calls
@@ -108,6 +108,6 @@ func (c *Contention) outermost() *Contention {
 // Acquired records that the multi-lock's call is about to return its hold.
 func (c *Contention) Acquired() {
 	if c.Outer == nil && c.Seen() {
-		c.afterLock.watch(c.Done())
+		c.call.afterLock.watch(c.Done())
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -137,6 +138,28 @@ func TestWaiterThatCannotBeCancelledKeepsItsPlace(t *testing.T) {
 			passed := slices.ContainsFunc(jobs, func(job *arrival) bool { return job.at < c.at && job.got > c.got })
 			require.False(s, passed, "by the call at %v", c.at)
 		}
+	})
+}
+
+// A multi-lock's members wait anew in each round. Real rounds have random pauses, so this test
+// plays the multi-lock.
+func TestRoundsOfOneMultiLockArePutBackOnlyOnce(t *testing.T) {
+	nearRedis(t, "plain", func(s *stage) {
+		crowd := make(chan []*arrival, 1)
+		s.at(0, func() { crowd <- s.serve(plainLock(s.client), hurried(100, 10*time.Second)...) })
+		time.Sleep(3 * time.Second)
+		multiLock := &wait.Contention{Context: s.Context()}
+		rounds := make([]arrival, 4)
+		for i := range rounds {
+			rounds[i].at = time.Since(s.began)
+			require.NoError(s, redlatch.Run(multiLock, plainLock(s.client), noWork))
+			rounds[i].got = time.Since(s.began)
+		}
+		served := <-crowd
+		passed := slices.DeleteFunc(rounds, func(round arrival) bool {
+			return !slices.ContainsFunc(served, func(c *arrival) bool { return c.at > round.at && c.got < round.got })
+		})
+		require.Len(s, passed, 1)
 	})
 }
 

@@ -54,7 +54,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: hang-ups put a waiter back only once", "internal/wait/hangup.go",
-		"wasPutBack = true", "wasPutBack = !OUT",
+		"wasPutBack.Store(true)", "wasPutBack.Store(!OUT)",
 	},
 }
 
