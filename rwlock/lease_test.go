@@ -63,3 +63,24 @@ func TestReaderWhoseMarkerNeverEndsKeepsTheLock(t *testing.T) {
 		fixture.Release(t, short, reader)
 	})
 }
+
+// The inner release sets what is left of the outer lease. A server counts whole milliseconds, so
+// the part of a millisecond that has passed is taken from that lease.
+func TestLastMillisecondsOfAnOuterReadHoldExcludeAWriter(t *testing.T) {
+	const lease, step = time.Second, 100 * time.Microsecond
+	for release := lease - 4*time.Millisecond; release < lease+time.Millisecond; release += step {
+		synctest.Test(t, func(t *testing.T) {
+			server := redlatchtest.New(t)
+			read, write := rwlock.New(server.Client(), "job").Read(), rwlock.New(server.Client(), "job").Write()
+			time.Sleep(8 * step) // so that the lease has no whole number of milliseconds left
+			outer := fixture.Take(t, read, redlatch.WithLease(lease))
+			inner := fixture.TakeAs(t, outer.Context(), read, redlatch.WithLease(time.Minute))
+			time.Sleep(release)
+			fixture.Release(t, inner)
+			for ; outer.Err() == nil; time.Sleep(step) {
+				_, err := write.TryLock(t.Context())
+				require.ErrorIs(t, err, redlatch.ErrNotAcquired, "after a release at %v", release)
+			}
+		})
+	}
+}
