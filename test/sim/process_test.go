@@ -193,6 +193,7 @@ type worker struct {
 	inside  []*section // also those of its companions
 	shares  bool       // it has had a companion
 	limited []*section // have a MaxHold, and are not unlocked yet
+	ending  []*section // were about to expire when such a hold was unlocked; see liftLimit
 	wish    wish       // of a semaphore or a latch
 	held    *heldPermits
 	// members are those of the multi-lock that it asks for, holds or releases.
@@ -427,13 +428,18 @@ func (w *worker) enter(ctx context.Context, l lock, depth int) {
 	}
 	w.work(hold)
 	lost := hold.Err()
-	endedByLimit := underLimit && errors.Is(lost, lifetime.ErrMaxHold)
+	var ending bool
+	w.set(func() { ending = slices.Contains(w.leads.ending, own) })
+	endedByLimit := underLimit && (ending || errors.Is(lost, lifetime.ErrMaxHold))
 	if lost != nil && renewed == alwaysRenewed && !endedByLimit && w.p.s.peaceful && w.p.life.Err() == nil {
 		w.p.s.surprise("%s: a renewed hold was lost although nothing went wrong: %v", w.name, lost)
 	}
 	w.set(func() {
 		w.leads.inside = slices.DeleteFunc(slices.Clone(w.leads.inside), func(s *section) bool { return s == own })
 	})
+	if renewed == renewedUntilMaxHold {
+		w.liftLimit()
+	}
 	err = w.call(ctx, "unlock", func() error { return hold.Unlock(ctx) })
 	w.set(func() {
 		w.leads.limited = slices.DeleteFunc(w.leads.limited, func(s *section) bool { return s == own })
@@ -443,6 +449,21 @@ func (w *worker) enter(ctx context.Context, l lock, depth int) {
 	}
 	if depth == 0 && w.one(4) { // once more as the same owner, while another one may have its lock
 		w.enter(redlatch.WithOwner(ctx, hold.Owner()), l, 2)
+	}
+}
+
+// renewalTakes is the most that a peaceful renewal takes: two round trips, and a replica's answer.
+const renewalTakes = 15 * time.Millisecond
+
+// liftLimit is called before a hold with a MaxHold is unlocked. The renewals then resume, but come
+// too late for a hold that is about to expire. Its error does not name the limit, which is gone.
+func (w *worker) liftLimit() {
+	var inside []*section
+	w.set(func() { inside = w.leads.inside })
+	for _, s := range inside {
+		if end := s.hold.ValidUntil(); !end.IsZero() && time.Until(end) < renewalTakes {
+			w.set(func() { w.leads.ending = append(w.leads.ending, s) })
+		}
 	}
 }
 
