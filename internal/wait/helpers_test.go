@@ -13,15 +13,23 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// call is a Call that sends no attempts: the test runs the steps of its waiter itself.
+// call is a Call without a server: the test runs the steps of its waiter itself.
 type call struct {
 	Waiter[*call]
 	owner    Owner[*call]
 	priority Priority
 	expects  chan struct{}
+	free     bool // the test allows one attempt, which takes the lock
 }
 
-func (*call) Attempt() Outcome                        { panic("no server") }
+func (c *call) Attempt() Outcome {
+	if !c.free {
+		panic("no server")
+	}
+	c.free = false
+	return Outcome{Result: Done}
+}
+
 func (*call) AfterRefusal() bool                      { return false }
 func (c *call) PriorityLocked() Priority              { return c.priority }
 func (c *call) ExpectsHandOffLocked() <-chan struct{} { return c.expects }

@@ -62,7 +62,7 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":      {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
 	"backlog: the grant of the waiter before is no other owner": {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
-	"backlog: no attempt behind an orphan is sent too late":     {"test/faults", "TestOneStallHasNoLastingEffect"},
+	"backlog: no attempt behind an orphan is sent too late":     {"internal/wait", "TestAttemptAfterTheLimitIsSkippedOnlyIfTooLateBehindAnOrphan"},
 	"backlog: only a fair waiter ignores later orphans":         {"test/faults", "TestLaterOrphanIsNoOtherOwner"},
 	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
 	"backlog: one miss changes no order":                        {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
