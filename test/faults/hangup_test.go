@@ -122,23 +122,37 @@ func TestPatientCallersFinishBesideCallersThatHangUp(t *testing.T) {
 	})
 }
 
-func TestWaiterThatCannotBeCancelledKeepsItsPlace(t *testing.T) {
-	nearRedis(t, "plain", func(s *stage) {
-		jobs := steadily(700*msec, 7*time.Second, patience{})
-		crowd := make(chan []*arrival, 1)
-		s.at(0, func() { crowd <- s.serve(plainLock(s.client), hurried(100, 8*time.Second)...) })
-		s.play(jobs, func(ctx context.Context, c *arrival, _ ...redlatch.AcquireOption) error {
-			return redlatch.Run(context.WithoutCancel(ctx), plainLock(s.client), func(context.Context) error {
-				c.got = time.Since(s.began)
-				return nil
-			})
-		})
-		s.requireFinished(100, jobs)
-		for _, c := range <-crowd {
-			passed := slices.ContainsFunc(jobs, func(job *arrival) bool { return job.at < c.at && job.got > c.got })
-			require.False(s, passed, "by the call at %v", c.at)
-		}
+// requireNotPassed runs jobs beside a crowd that hangs up. No later call may be served before a job.
+func (s *stage) requireNotPassed(p patience, contextOf func(context.Context) context.Context) {
+	s.Helper()
+	jobs := steadily(700*msec, 7*time.Second, p)
+	crowd := make(chan []*arrival, 1)
+	s.at(0, func() { crowd <- s.serve(plainLock(s.client), hurried(100, 8*time.Second)...) })
+	s.play(jobs, func(ctx context.Context, c *arrival, opts ...redlatch.AcquireOption) error {
+		return redlatch.Run(contextOf(ctx), plainLock(s.client), func(context.Context) error {
+			c.got = time.Since(s.began)
+			return nil
+		}, opts...)
 	})
+	served := <-crowd
+	s.requireFinished(100, jobs)
+	for _, c := range served {
+		passed := slices.ContainsFunc(jobs, func(job *arrival) bool { return job.at < c.at && job.got > c.got })
+		require.False(s, passed, "by the call at %v", c.at)
+	}
+}
+
+func TestWaiterThatCannotBeCancelledKeepsItsPlace(t *testing.T) {
+	nearRedis(t, "plain", func(s *stage) { s.requireNotPassed(patience{}, context.WithoutCancel) })
+}
+
+// The limits are below twice the time for which the crowd stays.
+func TestWaiterWithANearLimitKeepsItsPlaceAmongHangUps(t *testing.T) {
+	for name, p := range map[string]patience{"a wait limit": {wait: 1900 * msec}, "a deadline": {deadline: 1900 * msec}} {
+		nearRedis(t, name, func(s *stage) {
+			s.requireNotPassed(p, func(ctx context.Context) context.Context { return ctx })
+		})
+	}
 }
 
 // A multi-lock's members wait anew in each round. Real rounds have random pauses, so this test

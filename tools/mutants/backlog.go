@@ -70,7 +70,7 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: hang-ups let younger waiters go first":            {"test/faults", "TestHotLockServesCallersThatHangUp"},
 	"backlog: hang-ups act only after a hold was cut off":       {"test/faults", "TestCancellationsAtALockThatKeepsUpChangeNothing"},
 	"backlog: a cancellation after Lock is no hang-up":          {"test/faults", "TestCancellationAfterLockIsNoHangUp"},
-	"backlog: hang-ups spare a waiter with a near limit":        {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
+	"backlog: hang-ups spare a waiter with a near limit":        {"test/faults", "TestWaiterWithANearLimitKeepsItsPlaceAmongHangUps"},
 	"backlog: hang-ups put a waiter back only once":             {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
 }
 
