@@ -122,7 +122,7 @@ func TestPatientCallersFinishBesideCallersThatHangUp(t *testing.T) {
 	})
 }
 
-// requireNotPassed runs jobs beside a crowd that hangs up. No later call may be served before a job.
+// requireNotPassed runs jobs beside a crowd that hangs up. No later call may overtake a job.
 func (s *stage) requireNotPassed(p patience, contextOf func(context.Context) context.Context) {
 	s.Helper()
 	jobs := steadily(700*msec, 7*time.Second, p)
