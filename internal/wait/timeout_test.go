@@ -11,7 +11,8 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// The call has no evidence at its wait limit. The orphan, if there was one, has been released.
+// The wait limit ends before Redis has refused the call, so the call wants one last attempt. The
+// orphan (an earlier attempt whose caller has left) has been released by then.
 func TestAttemptAfterTheLimitIsSkippedOnlyIfTooLateBehindAnOrphan(t *testing.T) {
 	t.Parallel()
 	const near, far = session.CancelGrace - time.Millisecond, session.CancelGrace + time.Millisecond

@@ -146,7 +146,8 @@ func TestWaiterThatCannotBeCancelledKeepsItsPlace(t *testing.T) {
 	nearRedis(t, "plain", func(s *stage) { s.requireNotPassed(patience{}, context.WithoutCancel) })
 }
 
-// The limits are below twice the time for which the crowd stays.
+// The other callers hang up after a second. A waiter whose limit is under twice that time could
+// time out if later calls went first.
 func TestWaiterWithANearLimitKeepsItsPlaceAmongHangUps(t *testing.T) {
 	for name, p := range map[string]patience{"a wait limit": {wait: 1900 * msec}, "a deadline": {deadline: 1900 * msec}} {
 		nearRedis(t, name, func(s *stage) {

@@ -452,11 +452,12 @@ func (w *worker) enter(ctx context.Context, l lock, depth int) {
 	}
 }
 
-// renewalTakes is the most that a peaceful renewal takes: two round trips, and a replica's answer.
+// renewalTakes is the time allowed for a renewal without faults: two round trips, and a replica's
+// answer.
 const renewalTakes = 15 * time.Millisecond
 
 // liftLimit is called before a hold with a MaxHold is unlocked. The renewals then resume, but come
-// too late for a hold that is about to expire. Its error does not name the limit, which is gone.
+// too late for another hold that is about to expire. That hold's error does not name the MaxHold.
 func (w *worker) liftLimit() {
 	var inside []*section
 	w.set(func() { inside = w.leads.inside })
