@@ -16,7 +16,7 @@ const module = "github.com/redlatch/redlatch"
 // own line. A folder with "/..." counts as one package.
 var layers = []string{
 	"test/... internal/testkit/... cmd/... examples/...",
-	"interop/... adapters/... leader maplock redlatchtest embedded",
+	"interop/... adapters/... leader periodic flight maplock redlatchtest embedded",
 	"rlock fairlock rwlock fencedlock/... multilock/... semaphore countdown",
 	".",
 	"internal/ref",

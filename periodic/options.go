@@ -1,0 +1,70 @@
+package periodic
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// Option changes a job. [Job.Run] returns the error for an invalid option.
+type Option func(*options)
+
+type options struct {
+	maxDelay time.Duration
+	attempts int
+	onResult func(Result)
+	err      error
+}
+
+func newOptions(opts []Option) options {
+	o := options{maxDelay: 10 * time.Minute, attempts: 1, onResult: func(Result) {}}
+	for _, opt := range opts {
+		if opt == nil {
+			return options{err: fault.ErrNilOption}
+		}
+		opt(&o)
+	}
+	return o
+}
+
+// WithMaxDelay lets a run begin up to d after its due time, but never after the next due time.
+// Otherwise the run is missed. d must be positive, and is 10 minutes by default.
+func WithMaxDelay(d time.Duration) Option {
+	return func(o *options) {
+		if d <= 0 {
+			o.err = fmt.Errorf("WithMaxDelay: %v is not positive", d)
+		}
+		o.maxDelay = d
+	}
+}
+
+// WithAttempts lets up to n runs begin for one due time, so that any process can repeat an
+// interrupted run until the next due time. n is 1 or more, and 1 by default. A crash or a panic
+// interrupts a run, and so does an error of the work after its context has ended. Any other result
+// ends the run, also an error.
+//
+// With n above 1, the work must be safe to repeat: a finished run is repeated too if its process
+// crashes or loses Redis before it has recorded the end. During a run, each other process asks
+// Redis every few seconds.
+func WithAttempts(n int) Option {
+	return func(o *options) {
+		if n < 1 {
+			o.err = fmt.Errorf("WithAttempts: %d is less than 1", n)
+		}
+		o.attempts = n
+	}
+}
+
+// WithReport calls report with each [Result] that this process sees: its own runs, the missed runs,
+// and a refusal at the start. A run of another process gives no Result. Run calls report on its own
+// goroutine, so a slow report delays the next run.
+func WithReport(report func(Result)) Option {
+	return func(o *options) {
+		if report == nil {
+			o.err = errors.New("WithReport: the function is nil")
+		}
+		o.onResult = report
+	}
+}

@@ -1,0 +1,147 @@
+// Package periodic runs a scheduled job once for each due time, in one of many processes.
+//
+//	job := periodic.New(client, "lock:job:report", periodic.Every(time.Hour))
+//	err := job.Run(ctx, report) // in every process, until ctx ends or the client drains
+//
+// One run begins for each due time, however short the run is. A run holds the plain lock of the
+// job's name, so runs never overlap, and Java or a run by hand can take that lock too. After an
+// outage, a deploy or a slow earlier run, a run may begin late; see [WithMaxDelay]. A run that a
+// crash or a deploy interrupts is repeated only with [WithAttempts].
+//
+// A job that waits for its time sends nothing. Redis remembers a run by a mark: a lock whose name
+// is the job's name and the due time, and which expires 10 minutes after the next due time.
+//
+// # What is not guaranteed
+//
+//   - A run can begin twice if Redis loses its mark, or if clocks differ by 10 minutes or more. A
+//     process that starts within the delay does the run if it finds no mark, also at the first
+//     deploy, and at each restart with package embedded.
+//   - A missed run is never made up, and a run that has failed is not repeated.
+//   - A run is interrupted if its lock is lost, as in an outage that outlasts the lease, or after
+//     config.Config.MaxHold. Work that ignores its context can then overlap another run.
+//   - Nobody reports a run that has crashed, or a time at which no process lived. So alert on the
+//     age of the last success.
+package periodic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// Job is a name and a schedule. It needs no closing, and is safe for concurrent use.
+type Job struct {
+	client   *redlatch.Client
+	lock     *rlock.Lock
+	schedule Schedule
+	options
+}
+
+// New makes a job, and sends nothing. name is the name of the job's lock. All processes must use
+// the same name and schedule. [Job.Run] returns the error for an invalid argument.
+func New(client *redlatch.Client, name string, schedule Schedule, opts ...Option) *Job {
+	return &Job{client: client, lock: rlock.New(client, name), schedule: schedule, options: newOptions(opts)}
+}
+
+// Run calls work for each run that this process begins, one run at a time. The context of work is
+// cancelled when ctx is done or the job's lock is lost, and work should return soon after that. To
+// let a run outlast a deploy, call the client's Drain before you cancel ctx.
+//
+// Run returns ctx.Err() when ctx is done, redlatch.ErrClosed when the client drains or closes, and
+// nil when the schedule has no further time. It first waits for work to return. An invalid argument
+// of Run or New ends it at once; for the name, the error matches redlatch.ErrBadName.
+//
+// Neither an error of work nor trouble with Redis ends Run: those go to the client's log and to
+// [WithReport]. A panic of work releases the lock, and is not recovered.
+func (j *Job) Run(ctx context.Context, work func(context.Context) error) error {
+	if ctx == nil || work == nil || j.client == nil || j.schedule == nil {
+		return errors.New("periodic: a job needs a client and a schedule, and Run needs a context and a function")
+	}
+	started := timeOfDay()
+	if err := j.check(started); err != nil {
+		return j.failed(err)
+	}
+	ctx = redlatch.WithoutOwner(ctx) // a run must not enter a lock that the caller holds
+	if err := j.probe(ctx, started); err != nil {
+		return err
+	}
+	for handled := started.Add(-lookBack); ; {
+		due, next, err := j.awaitDue(ctx, handled)
+		if err != nil || due.IsZero() {
+			return err
+		}
+		if err := j.newRun(due, next, started, work).follow(ctx); err != nil {
+			return err
+		}
+		handled = due
+	}
+}
+
+// check finds the invalid arguments that need no request.
+func (j *Job) check(now time.Time) error {
+	longestMark := j.mark(time.Unix(0, 1), j.attempts-1)
+	badName := cmp.Or(ref.LockOf(j.lock).Invalid(), ref.LockOf(longestMark).Invalid())
+	return errors.Join(badName, checkSchedule(j.schedule, now), j.options.err)
+}
+
+// probe lets the first deploy show a refusal, because the first due time can be in a month. It
+// returns an error only for a name that a cluster can't use: somebody can mend the rest in Redis.
+func (j *Job) probe(ctx context.Context, now time.Time) error {
+	_, err := j.lock.IsLocked(ctx)
+	if err == nil {
+		_, err = j.mark(now, j.attempts).IsLocked(ctx)
+	}
+	switch {
+	case errors.Is(err, redlatch.ErrBadName):
+		return err
+	case errors.Is(err, redlatch.ErrRefused), errors.Is(err, redlatch.ErrWrongType):
+		j.report(Result{Err: err})
+	}
+	return nil
+}
+
+// awaitDue waits until a time after handled is due. It returns the latest such time, and its
+// successor. Either is zero if the schedule has ended before it.
+func (j *Job) awaitDue(ctx context.Context, handled time.Time) (due, next time.Time, err error) {
+	for pause := time.Duration(0); ; {
+		if err := j.sleep(ctx, pause); err != nil {
+			return time.Time{}, time.Time{}, err
+		}
+		now := timeOfDay()
+		if next, err = successor(j.schedule, now); err != nil {
+			return time.Time{}, time.Time{}, j.failed(err)
+		}
+		if due = latest(j.schedule, handled, now); !due.IsZero() || next.IsZero() {
+			return due, next, nil
+		}
+		pause = min(time.Until(next), time.Minute) // a timer does not see the time of day jump
+	}
+}
+
+// sleep waits for d, or until stopped has an error.
+func (j *Job) sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	case <-ref.SessionOf(j.client).Rejecting(session.ClassNewCall):
+	}
+	return j.stopped(ctx)
+}
+
+// stopped returns the error of Run if this process must begin no further run.
+func (j *Job) stopped(ctx context.Context) error {
+	if ctx.Err() == nil && ref.SessionOf(j.client).Rejects(session.ClassNewCall) {
+		return j.failed(redlatch.ErrClosed)
+	}
+	return ctx.Err()
+}
+
+func (j *Job) failed(err error) error {
+	return &redlatch.Error{Op: "run job", Name: j.lock.Name(), Err: err}
+}

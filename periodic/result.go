@@ -1,0 +1,59 @@
+package periodic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/ref"
+)
+
+// ErrMissed means that this process has seen no run begin in time. Every process reports the same
+// miss. The error also matches the cause: redlatch.ErrNotAcquired if the job's lock was busy, or
+// redlatch.ErrUnavailable, in which case another process may have done the run.
+var ErrMissed = errors.New("the run was missed")
+
+// Result is what this process has seen of one due time. A nil Err means a successful run.
+type Result struct {
+	// Due is the due time. It is zero in the report of a problem at the start of Run: Err then
+	// matches redlatch.ErrRefused or redlatch.ErrWrongType.
+	Due time.Time
+	// Ran is true if this process has called the work.
+	Ran bool
+	// Err is what redlatch.Run returns if Ran is true: the work's error, or redlatch.ErrLost. For a
+	// due time without a run, Err matches ErrMissed.
+	Err error
+}
+
+type dueKey struct{}
+
+// Due returns the time at which a run was due, from the context of its work. All attempts get the
+// same time. Outside a run, Due returns the zero time.
+func Due(ctx context.Context) time.Time {
+	due, _ := ctx.Value(dueKey{}).(time.Time)
+	return due
+}
+
+// reportMiss reports that no run has begun for due. cause can be nil.
+func (j *Job) reportMiss(due time.Time, cause error) {
+	err := ErrMissed
+	if cause != nil {
+		err = fmt.Errorf("%w: %w", ErrMissed, cause)
+	}
+	j.report(Result{Due: due, Err: err})
+}
+
+func (j *Job) report(r Result) {
+	log := ref.SessionOf(j.client).Events
+	switch name := j.lock.Name(); {
+	case r.Err == nil:
+	case r.Ran:
+		log.WarnOfMany("more runs of jobs have failed", "a run of a job has failed", "lock", name, "due", r.Due, "error", r.Err)
+	case r.Due.IsZero():
+		log.WarnOfMany("more jobs can't run", "a job can't run until this is mended", "lock", name, "error", r.Err)
+	default:
+		log.WarnOfMany("more runs of jobs were missed", "a run of a job was missed", "lock", name, "due", r.Due, "error", r.Err)
+	}
+	j.onResult(r)
+}
