@@ -1,0 +1,144 @@
+// Package flight builds a missing cache entry or token once, in one of many processes.
+//
+//	prices := flight.NewGroup[Price](client, "lock:price:", time.Minute)
+//	price, err := prices.Do(ctx, sku, get, build) // get reads the cache, and build fills it
+//
+// It is singleflight across processes. A value that get finds costs no request to Redis. On a miss,
+// the callers in one process share one wait for the key's lock. Under that lock, get runs again,
+// and build only if the value is still missing. The package stores no values itself.
+//
+// To invalidate a value, delete it under the lock of [Group.Locker]. Otherwise a build that has
+// read old data could store its value afterwards.
+//
+// # What is not guaranteed
+//
+//   - A build that has lost its lock, or has outlasted the timeout, can overlap another build, and
+//     can still store an old value.
+//   - A failed build is not repeated. Its callers get the error, and the next process builds again.
+//   - If a process crashes during its build, the others wait until its lease ends.
+//   - While Redis is down, callers of a missing value get an error.
+package flight
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// Group builds the values of one cache. Keep one Group for the life of the process. It needs no
+// closing, and is safe for concurrent use.
+type Group[V any] struct {
+	client  *redlatch.Client
+	prefix  string
+	timeout time.Duration
+	options
+
+	mu      sync.Mutex
+	flights map[string]*flight[V] // by key; those that a caller may still join
+}
+
+// Option changes a group. [Group.Do] returns the error for an invalid option.
+type Option func(*options)
+
+type options struct {
+	wait time.Duration
+	err  error
+}
+
+// WithWait limits the wait for another process's build to d, in place of the group's timeout. d is
+// 0 or more; with 0, Do tries the lock once. Callers still wait for a build of their own process.
+func WithWait(d time.Duration) Option {
+	return func(o *options) {
+		if d < 0 {
+			o.err = fmt.Errorf("WithWait: %v is negative", d)
+		}
+		o.wait = d
+	}
+}
+
+// NewGroup makes a group, and sends nothing. A key's lock is named by prefix and the key, escaped
+// by url.QueryEscape, so give each cache its own prefix. timeout must be positive. It limits the
+// wait for the lock, and then the build. [Group.Do] returns the error for an invalid argument.
+func NewGroup[V any](client *redlatch.Client, prefix string, timeout time.Duration, opts ...Option) *Group[V] {
+	g := &Group[V]{client: client, prefix: prefix, timeout: min(timeout, config.MaxLease), flights: make(map[string]*flight[V])}
+	g.wait = g.timeout
+	if timeout <= 0 {
+		g.err = fmt.Errorf("the timeout is %v; it must be positive", timeout)
+	}
+	for _, opt := range opts {
+		if opt == nil {
+			g.err = fault.ErrNilOption
+			break
+		}
+		opt(&g.options)
+	}
+	return g
+}
+
+// Locker returns the plain lock under which the value of key is built. With the context of a hold
+// of that lock, Do builds a missing value at once, on the caller's goroutine.
+func (g *Group[V]) Locker(key string) redlatch.Locker {
+	return rlock.New(g.client, g.prefix+url.QueryEscape(key)) // a cluster refuses some braces
+}
+
+// Do returns the value that get finds, or else the value that one call of build makes. build must
+// store the value where get finds it in every process. All callers of one build get the same value,
+// so they must not change what it points to. A built value is returned even if the lock was lost.
+//
+// ctx limits this caller's wait, and Do then returns ctx.Err(). The build goes on for the others.
+// It has the functions and the context values of the first caller, but none of that caller's locks.
+// So the functions and ctx must stay usable after Do has returned.
+//
+// An error of get or build is returned to the callers. Under the lock, so is a panic, with its
+// stack, or a runtime.Goexit. The build's context ends after the group's timeout. If build ignores
+// that, the callers get context.DeadlineExceeded 1 s later, and the lock is no longer renewed.
+//
+// If the wait for the lock fails, Do calls get once more. Without a value, the error then matches
+// redlatch.ErrNotStarted and the cause, such as ErrNotAcquired or ErrUnavailable. That is no sign
+// to build without the lock, because all callers get this error, also behind a slow build. An
+// invalid argument gives ErrNotStarted at once.
+func (g *Group[V]) Do(ctx context.Context, key string,
+	get func(context.Context) (value V, found bool, err error), build func(context.Context) (V, error),
+) (V, error) {
+	var none V
+	lock := g.Locker(key)
+	if ctx == nil || get == nil || build == nil || g.client == nil {
+		return none, notStarted(lock, errors.New("a group needs a client, and Do needs a context and two functions"))
+	}
+	if err := errors.Join(g.err, ref.LockOf(lock).Invalid()); err != nil {
+		return none, notStarted(lock, err)
+	}
+	if value, found, err := get(ctx); found || err != nil {
+		return value, fault.Without(err, redlatch.ErrNotStarted)
+	}
+	if err := ctx.Err(); err != nil {
+		return none, err
+	}
+	if ref.Entered(ctx, lock) { // a flight would wait for this caller's own hold
+		return g.call(ctx, lock, build)
+	}
+	value, err := g.join(ctx, key, get, build).await(ctx)
+	if errors.Is(err, redlatch.ErrNotStarted) { // another process may have stored the value meanwhile
+		if stored, found, getErr := get(ctx); found && getErr == nil {
+			return stored, nil
+		}
+	}
+	return value, err
+}
+
+func notStarted(lock redlatch.Locker, err error) error {
+	return failed(lock, fault.Marked(err, redlatch.ErrNotStarted))
+}
+
+func failed(lock redlatch.Locker, err error) error {
+	return &redlatch.Error{Op: "build", Name: lock.Name(), Err: err}
+}
