@@ -108,6 +108,31 @@ func TestWaiterAsksAgainAfterALostMessage(t *testing.T) {
 	})
 }
 
+// Redisson's delete and trySetCount both publish "1".
+func TestWaitersSleepThroughAResetInJava(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		const channel = "redisson_countdownlatch__channel__{loaded}"
+		own, other := latches(r, 1)
+		wait := func() error { return own.Wait(r.Context()) }
+		calls := []*fixture.Call{fixture.Go(r, wait), fixture.Go(r, wait)}
+		r.AwaitListener()
+		for range 3 {
+			time.Sleep(time.Second)
+			r.Server.Do(r, "DEL", "loaded")
+			require.EqualValues(r, 1, r.Server.Do(r, "PUBLISH", channel, "1").Int())
+			time.Sleep(100 * time.Millisecond)
+			latches(r, 1)
+		}
+		for _, call := range calls {
+			call.Waits()
+		}
+		require.NoError(r, other.CountDown(r.Context()))
+		for _, call := range calls {
+			call.Succeeds()
+		}
+	})
+}
+
 func TestCountDownCountsOnce(t *testing.T) {
 	t.Parallel()
 	fixture.EachFault(t, fixture.RunsScript("countdown_lower"), func(r *fixture.Fixture, f fixture.Fault, late func()) {

@@ -10,6 +10,10 @@
 // crashes before its CountDown, the latch stays closed, so give Wait a deadline. A waiter can miss
 // that a latch was open if it is set again at once, as in Java. Use a new name for each round.
 //
+// Java's delete wakes no waiter, so Java can reset a latch by delete and trySetCount. After a
+// delete alone, a waiter passes at its next poll, within config.Config.FallbackPoll. [Latch.Delete]
+// wakes all waiters.
+//
 // Each CountDown counts once, also when its answer is lost. Where there are replicas, a change
 // returns when they have it, as the acquisition of a lock does.
 //

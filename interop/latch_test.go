@@ -113,6 +113,22 @@ func deleteWakes(t *testing.T, p pair) {
 	requireWoken(t, done)
 }
 
+// sleepsThroughReset: between Java's two calls the latch is open, and a look would let Go pass.
+func sleepsThroughReset(t *testing.T, p pair) {
+	inJava := javaLatch{p.caller(t, javaagent.Latch(lockName))}
+	require.True(t, setCount(t, inJava, 1))
+	done := p.startAwaiting(t, countdown.New(p.inGo, lockName))
+	for range 20 {
+		deleted, err := returned[bool](bounded(t), inJava.caller, "delete")
+		require.NoError(t, err)
+		require.True(t, deleted)
+		require.True(t, setCount(t, inJava, 1))
+		require.Empty(t, done, "the waiter has passed a latch that was only reset")
+	}
+	require.NoError(t, inJava.CountDown(bounded(t)))
+	requireWoken(t, done)
+}
+
 func opensForAsync(t *testing.T, p pair) {
 	inGo := countdown.New(p.inGo, lockName)
 	require.True(t, setCount(t, inGo, 1))

@@ -48,6 +48,7 @@ func synchronizersOfBoth(t *testing.T, on *topology) {
 		about(expiring, "a release in Go serves a waiter for 1 behind a waiter for 2", servesBehind),
 		about(counting, "a release in Go costs a waiter that it can't serve few attempts", wakesSparingly),
 		about(latch, "deleting it in Go wakes Java", deleteWakes),
+		about(latch, "Go sleeps through a reset in Java", sleepsThroughReset),
 		about(latch, "Go wakes all asynchronous waiters", opensForAsync),
 		about(expiring, "what differs on purpose", differsOnPurpose),
 	}

@@ -84,7 +84,7 @@ func (w *waiter) admitAndRun() (err error) {
 	}
 	_, holds := w.Taker.(Holder)
 	w.waiting.Begin(w.caller, c.part.waiters, w, wait.Params[*waiter]{
-		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait, Holds: holds,
+		Key: c.waitKey(w.Permits), Owner: &w.owner, Wait: w.Wait, Holds: holds, Latch: w.Permits == 0,
 		List: wait.List{Want: lua.LineWant(w.Permits), Kind: c.Kind, NoTotal: w.Unbounded}, NoLinger: true,
 	})
 	defer w.waiting.End()

@@ -38,7 +38,25 @@ func (t *Topology) Join(channel string) *Subscription { return t.JoinReading(cha
 // follow the rules of [pubsub.Hub.JoinReading]. If both plain and sharded pub/sub are in use, read
 // gets some messages twice.
 func (t *Topology) JoinReading(channel string, read func(message string)) *Subscription {
-	s := &Subscription{topology: t, channel: channel, wake: make(chan struct{}, 1)}
+	return t.join(channel, make(chan struct{}, 1), read)
+}
+
+// JoinIgnoring is like Join, but a message with the text ignored does not wake the caller.
+func (t *Topology) JoinIgnoring(channel, ignored string) *Subscription {
+	wake := make(chan struct{}, 1)
+	return t.join(channel, wake, func(message string) {
+		if message == ignored {
+			return
+		}
+		select {
+		case wake <- struct{}{}:
+		default: // one wake-up is enough for several messages
+		}
+	})
+}
+
+func (t *Topology) join(channel string, wake chan struct{}, read func(message string)) *Subscription {
+	s := &Subscription{topology: t, channel: channel, wake: wake}
 	if s.node, s.mode = t.serving(channel); s.node == nil {
 		t.RequestRefresh()
 		return s

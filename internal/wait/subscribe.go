@@ -20,6 +20,9 @@ const (
 	// fastPollDelay is the longest delay between the attempts of a waiter that cannot rely on
 	// messages. nextFastPoll lengthens it in a client with very many wait queues.
 	fastPollDelay = 500 * time.Millisecond
+	// latchCloses is the message of a latch's new count, and of Redisson's delete. Java resets a latch
+	// by delete and trySetCount, so a waiter that tried after this message could find the latch open.
+	latchCloses = "1"
 )
 
 // awaitMessage sleeps until a message arrives, Redis confirms the subscription, or another call
@@ -141,13 +144,17 @@ func (w *Waiter[C]) subscribe() (current *topology.Subscription, joined bool) {
 // No waiter waits for Redis to confirm the wait list's channel. A waiter that misses the list's
 // messages still tries shortly after each release.
 func (w *Waiter[C]) joinChannelsLocked() {
-	var onRelease, onListMessage func(string)
-	if w.mode == modeWaitList {
+	switch servers := w.session.Servers; {
+	case w.mode == modeWaitList:
 		p := w.placeLocked()
-		onRelease, onListMessage = w.messageHandlers(p)
-		p.sub = w.session.Servers.JoinReading(lua.LineKey(w.params.Key.Name, w.params.List.Variant), onListMessage)
+		onRelease, onListMessage := w.messageHandlers(p)
+		p.sub = servers.JoinReading(lua.LineKey(w.params.Key.Name, w.params.List.Variant), onListMessage)
+		w.lastSub = servers.JoinReading(w.Call.Channel(), onRelease)
+	case w.params.Latch:
+		w.lastSub = servers.JoinIgnoring(w.Call.Channel(), latchCloses)
+	default:
+		w.lastSub = servers.Join(w.Call.Channel())
 	}
-	w.lastSub = w.session.Servers.JoinReading(w.Call.Channel(), onRelease)
 	w.queue.sub = w.lastSub
 }
 
