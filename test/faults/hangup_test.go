@@ -21,6 +21,7 @@ import (
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // A handler's context is cancelled when its remote caller hangs up. These tests are about a lock
@@ -210,6 +211,33 @@ func TestCancelledGroupsFailNoOtherCall(t *testing.T) {
 		s.requireInOrder(slices.DeleteFunc(served, func(c *arrival) bool { return c.at%period < cancelled/2+10*msec }))
 		require.NotContains(s, readLog(), hotWarning)
 	})
+}
+
+// An errgroup fails, and is retried at once. Other calls keep the queue from getting empty.
+func TestGroupsThatFailInARowAreNoOverload(t *testing.T) {
+	const work, cancelled = 10 * msec, 35 * msec
+	for kind, permits := range map[string]int{"plain": 1, "permits": 10} {
+		nearRedis(t, kind, func(s *stage) {
+			client, readLog := s.logging(config.ShedAuto)
+			lock := plainLock(client)
+			if permits > 1 {
+				lock = semaphore.NewExpirable(client, fixture.LockName, semaphore.Total(permits))
+			}
+			var groups, others []*arrival
+			for at := time.Duration(0); at < 3*cancelled; at += cancelled {
+				for range 12 * permits {
+					groups = append(groups, &arrival{at: at, patience: patience{cancel: cancelled}, work: work})
+				}
+				for range 2 * permits {
+					others = append(others, &arrival{at: at + 20*msec, work: work})
+				}
+			}
+			s.serve(lock, slices.Concat(groups, others)...)
+			require.Greater(s, percentWith(context.Canceled, groups), 60.0)
+			s.requireFinished(100, others)
+			require.NotContains(s, readLog(), hotWarning)
+		})
+	}
 }
 
 func TestCancellationsAtALockThatKeepsUpChangeNothing(t *testing.T) {
