@@ -65,7 +65,12 @@ func (*hold) Token() int64                    { return 0 }
 func (h *hold) Place() *schedule.Place[*hold] { return &h.place }
 
 // CountWork is part of ref.WorkCounter.
-func (h *hold) CountWork(delta int) { h.session().CountWork(delta) }
+func (h *hold) CountWork(delta int) {
+	h.session().CountWork(delta)
+	if delta > 0 {
+		h.section.RunUnderPermit()
+	}
+}
 
 // A hold is an ownership.Lock, so that a drain knows its work. It names no owner for any lock.
 

@@ -45,5 +45,5 @@ func (w *Waiter[C]) recordMiss() {
 // leavesSoonAfter reports whether w will probably leave within soon after leaver, which leaves now.
 func (w *Waiter[C]) leavesSoonAfter(leaver *Waiter[C], soon time.Duration) bool {
 	wasCancelled := leaver.deadline.IsZero() || time.Until(leaver.deadline) > 0
-	return w.timesOutWithin(soon) || (wasCancelled && w.reachesAgeOf(leaver, soon))
+	return w.timesOutWithin(soon) || (wasCancelled && w.reachesAgeOf(leaver.began, soon))
 }

@@ -14,7 +14,7 @@ type hangUpWarning struct {
 func (w *hangUpWarning) noteHangUp(s *Section) { w.sawHangUp = w.sawHangUp || s.metHangUps }
 
 // warnOfHangUpsLocked runs at the end of a hold, so that the log blames neither a stuck lock nor an
-// outage: no holds end there. Of the holds that a semaphore has side by side, only the first counts.
+// outage: no holds end there. Holds that overlap, as at a semaphore, count as one.
 func (s *Section) warnOfHangUpsLocked(c *crowd) {
 	w := &c.warning
 	switch {

@@ -1,6 +1,10 @@
 package wait
 
-import "time"
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
 
 // This file has what misses (backlog.go) and hang-ups (hangup.go) need to change a queue's order.
 
@@ -35,12 +39,13 @@ func (w *Waiter[C]) timesOutWithin(d time.Duration) bool {
 	return !w.deadline.IsZero() && time.Until(w.deadline) < d
 }
 
-// reachesAgeOf reports whether w will be as old as leaver is now, within soon.
+// reachesAgeOf reports whether w will be as old as a leaving call is now, within soon. leaver is
+// the start of that call.
 //
-// A cancellation can't be foreseen. So if leaver was cancelled, a younger waiter is expected to be
-// cancelled at the same age. An older waiter has already outlasted that age, and counts as patient.
-// That keeps a waiter from being put back for ever.
-func (w *Waiter[C]) reachesAgeOf(leaver *Waiter[C], soon time.Duration) bool {
-	youngerBy := w.began.Sub(leaver.began)
+// A cancellation can't be foreseen. So if the call was cancelled, a younger waiter is expected to
+// be cancelled at the same age. An older waiter has already outlasted that age, and counts as
+// patient. That keeps a waiter from being put back for ever.
+func (w *Waiter[C]) reachesAgeOf(leaver clock.Instant, soon time.Duration) bool {
+	youngerBy := w.began.Sub(leaver)
 	return youngerBy >= 0 && youngerBy < soon
 }

@@ -38,7 +38,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: hang-ups let younger waiters go first", "internal/wait/hangup.go",
-		"if w.params.Ranked ||", "if OUT || w.params.Ranked ||",
+		"if q == nil ||", "if OUT || q == nil ||",
 	},
 	{
 		"backlog: hang-ups act only after a hold was cut off", "internal/wait/hangup.go",
@@ -53,25 +53,35 @@ var backlogRules = []rule{
 		"!next.timesOutWithin(2*age)", "(OUT || !next.timesOutWithin(2*age))",
 	},
 	{
+		"backlog: a permit's holder that hangs up counts as a waiter", "internal/wait/hangup.go",
+		"return s.runsUnderPermit &&", "return !OUT && s.runsUnderPermit &&",
+	},
+	{
+		"backlog: a program's own cancellation of a permit is no hang-up", "internal/wait/hangup.go",
+		"return s.runsUnderPermit &&", "return (OUT || s.runsUnderPermit) &&",
+	},
+	{
 		"backlog: hang-ups put a waiter back only once", "internal/wait/hangup.go",
 		"wasPutBack.Store(true)", "wasPutBack.Store(!OUT)",
 	},
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
-	"backlog: a refusal before the call is no evidence":         {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
-	"backlog: a retry without a reply ends older evidence":      {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
-	"backlog: the grant of the waiter before is no other owner": {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
-	"backlog: no attempt behind an orphan is sent too late":     {"internal/wait", "TestAttemptAfterTheLimitIsSkippedOnlyIfTooLateBehindAnOrphan"},
-	"backlog: only a fair waiter ignores later orphans":         {"test/faults", "TestLaterOrphanIsNoOtherOwner"},
-	"backlog: two misses let a later waiter go first":           {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
-	"backlog: one miss changes no order":                        {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
-	"backlog: an older waiter counts as patient":                {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
-	"backlog: hang-ups let younger waiters go first":            {"test/faults", "TestHotLockServesCallersThatHangUp"},
-	"backlog: hang-ups act only after a hold was cut off":       {"test/faults", "TestCancellationsAtALockThatKeepsUpChangeNothing"},
-	"backlog: a cancellation after Lock is no hang-up":          {"test/faults", "TestCancellationAfterLockIsNoHangUp"},
-	"backlog: hang-ups spare a waiter with a near limit":        {"test/faults", "TestWaiterWithANearLimitKeepsItsPlaceAmongHangUps"},
-	"backlog: hang-ups put a waiter back only once":             {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
+	"backlog: a refusal before the call is no evidence":               {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
+	"backlog: a retry without a reply ends older evidence":            {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
+	"backlog: the grant of the waiter before is no other owner":       {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},
+	"backlog: no attempt behind an orphan is sent too late":           {"internal/wait", "TestAttemptAfterTheLimitIsSkippedOnlyIfTooLateBehindAnOrphan"},
+	"backlog: only a fair waiter ignores later orphans":               {"test/faults", "TestLaterOrphanIsNoOtherOwner"},
+	"backlog: two misses let a later waiter go first":                 {"test/faults", "TestFreeLockIsTakenHoweverManyCallsWait"},
+	"backlog: one miss changes no order":                              {"test/faults", "TestWaitersKeepTheirOrderWithoutTwoMisses"},
+	"backlog: an older waiter counts as patient":                      {"test/faults", "TestPatientWaiterIsNotPutBackForEver"},
+	"backlog: hang-ups let younger waiters go first":                  {"test/faults", "TestHotLockServesCallersThatHangUp"},
+	"backlog: hang-ups act only after a hold was cut off":             {"test/faults", "TestCancellationsAtALockThatKeepsUpChangeNothing"},
+	"backlog: a cancellation after Lock is no hang-up":                {"test/faults", "TestCancellationAfterLockIsNoHangUp"},
+	"backlog: hang-ups spare a waiter with a near limit":              {"test/faults", "TestWaiterWithANearLimitKeepsItsPlaceAmongHangUps"},
+	"backlog: a permit's holder that hangs up counts as a waiter":     {"test/faults", "TestHotSemaphoreServesCallersThatHangUp"},
+	"backlog: a program's own cancellation of a permit is no hang-up": {"test/faults", "TestOwnCancellationBeforeUnlockIsNoHangUp"},
+	"backlog: hang-ups put a waiter back only once":                   {"test/faults", "TestPatientCallersFinishBesideCallersThatHangUp"},
 }
 
 func init() {
