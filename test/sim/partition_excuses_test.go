@@ -56,9 +56,6 @@ const (
 	rivalWins rule = "rival wins"
 )
 
-// alwaysFatal are the rules that fail a timed search at once.
-var alwaysFatal = []rule{twoOwners, lateNotice, copyCount, rivalWins}
-
 // objection is a broken rule, with the facts that an excuse may ask for.
 type objection struct {
 	rule   rule
@@ -318,14 +315,17 @@ func (s *site) object(o objection, format string, args ...any) (excused string) 
 	return ""
 }
 
-// reject fails the schedule for a broken rule. If objections are only counted, the schedule goes
-// on, since an overlap can follow.
+// reject fails the schedule for a broken rule. If the objection is only counted, the schedule goes
+// on, since a worse objection can follow.
 func (s *site) reject(r rule, format string, args ...any) {
 	text := fmt.Sprintf("%s: at %v, %s", r, time.Since(s.began), fmt.Sprintf(format, args...))
 	switch {
-	case !s.countsObjections || slices.Contains(alwaysFatal, r):
+	case s.failsAtOnce(r):
 		s.fail("%s", text)
-	case s.firstObjection == "":
+	case r == twoOwners && s.firstOverlap == "":
+		s.firstOverlap = text
+		s.tell("OVERLAP: %s", text)
+	case r != twoOwners && s.firstObjection == "":
 		s.firstObjection = text
 		s.tell("OBJECTION: %s", text)
 	}

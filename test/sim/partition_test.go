@@ -21,13 +21,13 @@ import (
 func TestPartitionsBreakNoRule(t *testing.T) {
 	const usual = frontEvery
 	tally, judged := make(excuseTally), 0
-	countsObjections := setting(t, "REDLATCH_COUNT_OBJECTIONS", 0) > 0
+	tolerates := toleranceOfRun(t)
 	runSchedules(t, usual, func(seed uint64) outcome {
-		s, o := playRandomPartition(seed, countsObjections)
+		s, o := playRandomPartition(seed, tolerates)
 		tally.add(s.excused)
 		judged++
-		if s.firstObjection != "" {
-			t.Logf(objectionLine, seed, s.firstObjection)
+		if line := s.countedLine(seed); line != "" {
+			t.Log(line)
 		}
 		return o
 	})
@@ -36,18 +36,18 @@ func TestPartitionsBreakNoRule(t *testing.T) {
 }
 
 func randomPartition(seed uint64) outcome {
-	_, o := playRandomPartition(seed, false)
+	_, o := playRandomPartition(seed, noObjection)
 	return o
 }
 
-func playRandomPartition(seed uint64, countsObjections bool) (played *site, o outcome) {
+func playRandomPartition(seed uint64, tolerates tolerance) (played *site, o outcome) {
 	draw := drawShape
 	if seed%frontEvery == 0 {
 		draw = drawShapeWithFront
 	}
 	o = partition(seed, draw, func(s *site) time.Duration {
 		played = s
-		s.countsObjections = countsObjections
+		s.tolerates = tolerates
 		return s.drawFaults()
 	})
 	return played, o
@@ -149,8 +149,10 @@ type site struct {
 	onCommand func(n *node, command string) // sees each command at a data server; may be nil
 	excuses   []excuse                      // in the order in which the judge tries them
 
-	countsObjections bool   // as a timed search does; see partition_verdict_test.go
-	firstObjection   string // of those that have not failed the schedule
+	tolerates      tolerance // see partition_verdict_test.go
+	drawnFaults    int       // that have begun
+	firstObjection string    // of those that have not failed the schedule, and are no overlap
+	firstOverlap   string    // of those that have no excuse, and have not failed the schedule
 
 	mu      sync.Mutex // guards the rest, and what services share with the driver
 	holds   []*trusted
