@@ -205,23 +205,3 @@ func (n *nemesis) requireAllFree(s *settings) {
 	all.Wait()
 	require.NoError(n, c.close())
 }
-
-// requireNothingLeft waits until there are no locks and no subscriptions. The counters of tokens
-// stay.
-func (n *nemesis) requireNothingLeft() {
-	var left []string
-	if !assert.Eventually(n, func() bool {
-		left = nil
-		for _, node := range n.nodes {
-			left = append(left, fixture.Locks(node.Do(n.T, "KEYS", "*").Texts())...)
-			left = append(left, node.Channels(n.T)...)
-		}
-		left = slices.DeleteFunc(left, func(name string) bool {
-			return strings.HasPrefix(name, config.TokenPrefix) || name == "__sentinel__:hello"
-		})
-		return len(left) == 0
-	}, patience(n.lease), n.lease/10) {
-		n.Errorf("left behind: %q", left)
-		n.look()
-	}
-}
