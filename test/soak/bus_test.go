@@ -31,7 +31,7 @@ type busLink struct {
 }
 
 // connectBus puts a bus between the nodes, and ends it with the test.
-func connectBus(t *testing.T, nodes []*redistest.Node) *bus {
+func connectBus(t testing.TB, nodes []*redistest.Node) *bus {
 	t.Helper()
 	b := &bus{links: make(map[*busLink]bool), ids: make(map[string]string)}
 	for _, n := range nodes {
@@ -53,7 +53,7 @@ func connectBus(t *testing.T, nodes []*redistest.Node) *bus {
 }
 
 // identify notes the id that the node has now.
-func (b *bus) identify(t *testing.T, n *redistest.Node) {
+func (b *bus) identify(t testing.TB, n *redistest.Node) {
 	t.Helper()
 	id := n.Do(t, "CLUSTER", "MYID").Text()
 	b.mu.Lock()

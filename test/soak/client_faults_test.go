@@ -36,15 +36,15 @@ func (n *nemesis) process() *process {
 
 func (n *nemesis) killProcess() (string, func()) {
 	p := n.process()
-	p.kill(n.T)
-	p.start(n.T)
+	p.kill(n.TB)
+	p.start(n.TB)
 	return "kill and restart " + p.Name, nil
 }
 
 func (n *nemesis) stopProcess() (string, func()) {
 	p := n.process()
-	p.signal(n.T, syscall.SIGSTOP)
-	return "stop " + p.Name, func() { p.signal(n.T, syscall.SIGCONT) }
+	p.signal(n.TB, syscall.SIGSTOP)
+	return "stop " + p.Name, func() { p.signal(n.TB, syscall.SIGCONT) }
 }
 
 func (n *nemesis) cut() (string, func()) {

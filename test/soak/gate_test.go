@@ -25,7 +25,7 @@ const gatedLock = "gated"
 
 // updateBehindGate has two workers of each client update a counter, until stop. They never ask
 // whether their holds are still valid, and now and then they outlast their lease.
-func updateBehindGate(t *testing.T, lease time.Duration, clients ...*redlatch.Client) (counter *gated.Counter, stop func()) {
+func updateBehindGate(t testing.TB, lease time.Duration, clients ...*redlatch.Client) (counter *gated.Counter, stop func()) {
 	counter = new(gated.Counter)
 	ctx, cancel := context.WithCancel(t.Context())
 	work := func() {
@@ -75,7 +75,7 @@ func (n *nemesis) startGate() (judge func()) {
 		n.Cleanup(func() { _ = c.Close() })
 		clients = append(clients, c)
 	}
-	counter, stop := updateBehindGate(n.T, n.lease, clients...)
+	counter, stop := updateBehindGate(n.TB, n.lease, clients...)
 	awaitUpdate := func() {
 		before := counter.Verdict().Written
 		assert.Eventually(n, func() bool { return counter.Verdict().Written > before }, endTimeout, n.lease/50, "nobody passes the gate")

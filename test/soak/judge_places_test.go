@@ -115,7 +115,7 @@ func (n *nemesis) requireWhole(ctx context.Context, p place) {
 // deleteSemaphores deletes their counters, which would stay.
 func (n *nemesis) deleteSemaphores() {
 	for _, name := range []string{sharedPermits, goPermits} {
-		n.masterOf(n.T, name).Do(n.T, "DEL", name, config.Suffixed(name, "timeout"))
+		n.masterOf(n.TB, name).Do(n.TB, "DEL", name, config.Suffixed(name, "timeout"))
 	}
 }
 

@@ -32,8 +32,8 @@ func (n *nemesis) requireNothingLeft() {
 // leftBehind returns the keys and channels that must not stay. The counters of tokens may stay.
 func (n *nemesis) leftBehind() (left []string) {
 	for _, node := range n.nodes {
-		left = append(left, slices.DeleteFunc(fixture.Locks(node.Do(n.T, "KEYS", "*").Texts()), n.isExpiredGroup)...)
-		left = append(left, node.Channels(n.T)...)
+		left = append(left, slices.DeleteFunc(fixture.Locks(node.Do(n.TB, "KEYS", "*").Texts()), n.isExpiredGroup)...)
+		left = append(left, node.Channels(n.TB)...)
 	}
 	return slices.DeleteFunc(left, func(name string) bool {
 		return strings.HasPrefix(name, config.TokenPrefix) || name == "__sentinel__:hello"
@@ -47,11 +47,11 @@ func (n *nemesis) isExpiredGroup(key string) bool {
 	if i := slices.Index(names, key); i < 0 || kindOf(i) != groups {
 		return false
 	}
-	master := n.masterOf(n.T, key)
-	if ttl := master.TTL(n.T, key); ttl < 0 || ttl > endTimeout {
+	master := n.masterOf(n.TB, key)
+	if ttl := master.TTL(n.TB, key); ttl < 0 || ttl > endTimeout {
 		return false
 	}
-	fields := master.Do(n.T, "HGETALL", key).Map()
+	fields := master.Do(n.TB, "HGETALL", key).Map()
 	for field, content := range fields {
 		holding := field + ":" + content // the field of a value names its owner
 		for _, suffix := range []string{":expire_time", ":lock_count"} {
@@ -70,7 +70,7 @@ func (n *nemesis) isExpiredGroup(key string) bool {
 // idleNemesis has one server, and breaks nothing.
 func idleNemesis(t *testing.T) (*nemesis, *redistest.Node) {
 	t.Helper()
-	n := &nemesis{T: t, servers: startServers(t, "single", time.Second), lease: time.Second}
+	n := &nemesis{TB: t, servers: startServers(t, "single", time.Second), lease: time.Second}
 	return n, n.nodes[0]
 }
 

@@ -15,7 +15,7 @@ import (
 
 // nemesis breaks things, in an order that its seed decides.
 type nemesis struct {
-	*testing.T
+	testing.TB
 	*history
 	*servers
 	random    *rand.Rand
@@ -39,7 +39,7 @@ func (n *nemesis) run(topology string, length time.Duration) {
 	calm := (aftermath + 5) * n.lease
 	until := time.Now().Add(length)
 	for round := 1; time.Now().Before(until); round++ {
-		loseGatedKeys(&n.masterOf(n.T, gatedLock).Endpoint, n.lease)
+		loseGatedKeys(&n.masterOf(n.TB, gatedLock).Endpoint, n.lease)
 		n.breakSome(topology)
 		if round%3 == 0 && time.Until(until) > calm {
 			time.Sleep(calm)
@@ -86,7 +86,7 @@ func (n *nemesis) breakSome(topology string) {
 	for _, mend := range mends {
 		mend()
 	}
-	n.waitOK(n.T) // until then there can be two masters
+	n.waitOK(n.TB) // until then there can be two masters
 }
 
 // firstFaults are those that a round can begin with.
@@ -107,7 +107,7 @@ func (n *nemesis) look() {
 		end
 		return found`
 	for _, node := range n.nodes {
-		n.add(record{What: stored, Text: strings.Join(node.Do(n.T, "EVAL", script, "0").Texts(), "\n")})
+		n.add(record{What: stored, Text: strings.Join(node.Do(n.TB, "EVAL", script, "0").Texts(), "\n")})
 	}
 }
 

@@ -30,7 +30,7 @@ var planned = map[string][]fault{
 // handOff has a replica of a cluster take the place of its master, while both live.
 func (n *nemesis) handOff() (string, func()) {
 	replica := n.replica()
-	replica.Do(n.T, "CLUSTER", "FAILOVER")
+	replica.Do(n.TB, "CLUSTER", "FAILOVER")
 	return "make the replica " + replica.Addr() + " a master", nil
 }
 
@@ -41,13 +41,13 @@ func (n *nemesis) failOverWithoutJava() (string, func()) {
 	all := n.processes
 	java := all[slices.IndexFunc(all, func(p *process) bool { return p.Java })]
 	n.processes = slices.DeleteFunc(slices.Clone(all), func(p *process) bool { return p == java })
-	java.kill(n.T)
+	java.kill(n.TB)
 	old := n.master()
 	n.replaceMaster(n.sentinels[0])
 	return "kill java, and have the sentinels replace the master", func() {
-		n.awaitNewMaster(n.T, old)
-		n.waitOK(n.T)
-		java.start(n.T)
+		n.awaitNewMaster(n.TB, old)
+		n.waitOK(n.TB)
+		java.start(n.TB)
 		n.processes = all
 	}
 }
@@ -55,13 +55,13 @@ func (n *nemesis) failOverWithoutJava() (string, func()) {
 // pauseAndFailOver is the failover that is safe for Redisson, too: the old master takes no write.
 func (n *nemesis) pauseAndFailOver() (string, func()) {
 	old := n.master()
-	old.Do(n.T, "CLIENT", "PAUSE", "600000", "WRITE")
+	old.Do(n.TB, "CLIENT", "PAUSE", "600000", "WRITE")
 	n.replaceMaster(n.sentinels[0])
-	host, port, err := net.SplitHostPort(n.awaitNewMaster(n.T, old).Addr())
+	host, port, err := net.SplitHostPort(n.awaitNewMaster(n.TB, old).Addr())
 	require.NoError(n, err)
-	old.Do(n.T, "REPLICAOF", host, port)
-	old.Do(n.T, "CONFIG", "REWRITE")
-	old.Do(n.T, "CLIENT", "UNPAUSE")
+	old.Do(n.TB, "REPLICAOF", host, port)
+	old.Do(n.TB, "CONFIG", "REWRITE")
+	old.Do(n.TB, "CLIENT", "UNPAUSE")
 	return "pause the master " + old.Addr() + ", and have the sentinels replace it", nil
 }
 
@@ -69,13 +69,13 @@ func (n *nemesis) pauseAndFailOver() (string, func()) {
 // master. They have the addresses of the old ones, because each process has a relay for those.
 func (n *nemesis) exchangeServers() (string, func()) {
 	replica := n.replica()
-	replica.Kill(n.T)
+	replica.Kill(n.TB)
 	return "exchange the replica " + replica.Addr() + ", and then its master", func() {
 		n.renewServer(replica)
 		old := n.master()
 		n.pauseAndFailOver()
-		n.waitOK(n.T)
-		old.Kill(n.T)
+		n.waitOK(n.TB)
+		old.Kill(n.TB)
 		n.renewServer(old)
 	}
 }
@@ -83,32 +83,32 @@ func (n *nemesis) exchangeServers() (string, func()) {
 // renewServer starts a replica that the sentinels have forgotten.
 func (n *nemesis) renewServer(replica *redistest.Node) {
 	for _, s := range n.sentinels {
-		s.Do(n.T, "SENTINEL", "RESET", "mymaster")
+		s.Do(n.TB, "SENTINEL", "RESET", "mymaster")
 		time.Sleep(n.lease / 2)
 	}
-	replica.Restart(n.T)
-	n.waitOK(n.T)
+	replica.Restart(n.TB)
+	n.waitOK(n.TB)
 }
 
 // exchangeNodes is exchangeServers for one shard of a cluster. The new nodes have new ids.
 func (n *nemesis) exchangeNodes() (string, func()) {
 	master := n.master()
-	replica := n.cluster.ReplicasOf(n.T, master)[0]
+	replica := n.cluster.ReplicasOf(n.TB, master)[0]
 	n.forgetNode(replica)
 	return "exchange the replica " + replica.Addr() + ", and then its master", func() {
-		n.cluster.Rejoin(n.T, replica, master)
+		n.cluster.Rejoin(n.TB, replica, master)
 		require.Eventually(n, func() bool { // a failover that takes 5 s is given up
 			_, err := replica.TryDo("CLUSTER", "FAILOVER")
-			return err != nil && replica.Do(n.T, "ROLE").List()[0].Text() == "master"
+			return err != nil && replica.Do(n.TB, "ROLE").List()[0].Text() == "master"
 		}, 3*time.Minute, time.Second)
-		n.awaitNewMaster(n.T, master)
+		n.awaitNewMaster(n.TB, master)
 		n.forgetNode(master)
 		n.sleep(2 * n.lease)
-		n.cluster.Rejoin(n.T, master, replica)
+		n.cluster.Rejoin(n.TB, master, replica)
 	}
 }
 
 func (n *nemesis) forgetNode(node *redistest.Node) {
-	n.cluster.Forget(n.T, node)
-	n.bus.identify(n.T, node)
+	n.cluster.Forget(n.TB, node)
+	n.bus.identify(n.TB, node)
 }

@@ -33,7 +33,7 @@ type process struct {
 	idle   chan struct{} // the same for their end
 }
 
-func (p *process) start(t *testing.T) {
+func (p *process) start(t testing.TB) {
 	t.Helper()
 	p.Starts++
 	text, err := json.Marshal(p.settings)
@@ -69,13 +69,13 @@ func (p *process) works() bool {
 }
 
 // signal reaches the whole group.
-func (p *process) signal(t *testing.T, s syscall.Signal) {
+func (p *process) signal(t testing.TB, s syscall.Signal) {
 	t.Helper()
 	require.NoError(t, syscall.Kill(-p.cmd.Process.Pid, s))
 }
 
 // kill ends the process as a crash does, and returns when it is gone.
-func (p *process) kill(t *testing.T) {
+func (p *process) kill(t testing.TB) {
 	t.Helper()
 	p.signal(t, syscall.SIGKILL)
 	require.ErrorContains(t, p.cmd.Wait(), "signal: killed", "%s had ended before:\n%s", p.Name, p.output)
@@ -93,7 +93,7 @@ func (p *process) abandon() {
 func (p *process) stop() { _, _ = io.WriteString(p.stdin, "\n") }
 
 // awaitIdle waits until they have. A process that hangs shows its goroutines.
-func (p *process) awaitIdle(t *testing.T) {
+func (p *process) awaitIdle(t testing.TB) {
 	t.Helper()
 	select {
 	case <-p.idle:
@@ -103,7 +103,7 @@ func (p *process) awaitIdle(t *testing.T) {
 }
 
 // end closes the client, and ends the process.
-func (p *process) end(t *testing.T) {
+func (p *process) end(t testing.TB) {
 	t.Helper()
 	_ = p.stdin.Close()
 	defer time.AfterFunc(2*endTimeout, func() { _ = p.cmd.Process.Signal(syscall.SIGQUIT) }).Stop()

@@ -55,31 +55,31 @@ var onAny = []fault{
 
 // master is that of a random lock.
 func (n *nemesis) master() *redistest.Node {
-	return n.masterOf(n.T, names[n.random.IntN(len(names))])
+	return n.masterOf(n.TB, names[n.random.IntN(len(names))])
 }
 
 // replica is a server that is no master.
 func (n *nemesis) replica() *redistest.Node {
 	return n.nodes[slices.IndexFunc(n.nodes, func(node *redistest.Node) bool {
-		return node.Do(n.T, "ROLE").List()[0].Text() == "slave"
+		return node.Do(n.TB, "ROLE").List()[0].Text() == "slave"
 	})]
 }
 
 // restart kills a server that writes its data to a file, and starts it again after a while.
 func (n *nemesis) restart() (string, func()) {
 	server := n.master()
-	server.Kill(n.T)
-	return "kill the server, and restart it with its data", func() { server.Restart(n.T) }
+	server.Kill(n.TB)
+	return "kill the server, and restart it with its data", func() { server.Restart(n.TB) }
 }
 
 // forget restarts a master without its data, or with what it once got from another master. The
 // counters of the tokens get what an operator would give them: more than the resource has seen.
 func (n *nemesis) forget() (string, func()) {
 	server := n.master()
-	server.FlushAll(n.T)
-	server.Restart(n.T)
+	server.FlushAll(n.TB)
+	server.Restart(n.TB)
 	return "restart " + server.Addr() + " without data", func() {
-		n.waitOK(n.T)
+		n.waitOK(n.TB)
 		raise := []string{"EVAL", "for i = 1, #ARGV, 2 do redis.pcall('INCRBY', ARGV[i], ARGV[i + 1]) end", "0"}
 		for number, name := range names {
 			if kindOf(number) == fenced {
@@ -104,17 +104,17 @@ func (n *nemesis) freezeSentinel() (string, func()) {
 }
 
 func (n *nemesis) freezeNode(role string, node *redistest.Node) (string, func()) {
-	node.Freeze(n.T)
-	return "stop the " + role + " " + node.Addr(), func() { node.Thaw(n.T) }
+	node.Freeze(n.TB)
+	return "stop the " + role + " " + node.Addr(), func() { node.Thaw(n.TB) }
 }
 
 // crash kills a master, and restarts it when its replica has taken its place.
 func (n *nemesis) crash() (string, func()) {
 	dead := n.master()
-	dead.Kill(n.T)
+	dead.Kill(n.TB)
 	return "kill the master " + dead.Addr(), func() {
-		n.awaitNewMaster(n.T, dead)
-		dead.Restart(n.T)
+		n.awaitNewMaster(n.TB, dead)
+		dead.Restart(n.TB)
 	}
 }
 
@@ -129,7 +129,7 @@ func (n *nemesis) replaceMaster(asked *redistest.Node) {
 // takeOver makes a replica a master without asking anybody. What it has not copied yet is lost.
 func (n *nemesis) takeOver() (string, func()) {
 	replica := n.replica()
-	replica.Do(n.T, "CLUSTER", "FAILOVER", "TAKEOVER")
+	replica.Do(n.TB, "CLUSTER", "FAILOVER", "TAKEOVER")
 	return "make the replica " + replica.Addr() + " a master at once", nil
 }
 
@@ -137,7 +137,7 @@ func (n *nemesis) takeOver() (string, func()) {
 // goes on, it names the old master for a while.
 func (n *nemesis) outdateSentinel() (string, func()) {
 	sentinel, master := n.sentinels[n.random.IntN(len(n.sentinels))], n.master()
-	sentinel.Freeze(n.T)
+	sentinel.Freeze(n.TB)
 	for _, other := range n.sentinels {
 		if other != sentinel {
 			n.replaceMaster(other)
@@ -145,8 +145,8 @@ func (n *nemesis) outdateSentinel() (string, func()) {
 		}
 	}
 	return "replace the master without the sentinel " + sentinel.Addr(), func() {
-		n.awaitNewMaster(n.T, master)
-		sentinel.Thaw(n.T)
+		n.awaitNewMaster(n.TB, master)
+		sentinel.Thaw(n.TB)
 	}
 }
 
@@ -154,10 +154,10 @@ func (n *nemesis) outdateSentinel() (string, func()) {
 // masters for a while.
 func (n *nemesis) isolate() (string, func()) {
 	master := n.master()
-	master.Do(n.T, "ACL", "SETUSER", "default", "-ping")
+	master.Do(n.TB, "ACL", "SETUSER", "default", "-ping")
 	return "isolate the master " + master.Addr(), func() {
-		n.awaitNewMaster(n.T, master)
-		master.Do(n.T, "ACL", "SETUSER", "default", "+@all")
+		n.awaitNewMaster(n.TB, master)
+		master.Do(n.TB, "ACL", "SETUSER", "default", "+@all")
 	}
 }
 
@@ -166,7 +166,7 @@ func (n *nemesis) isolate() (string, func()) {
 func (n *nemesis) divide() (string, func()) {
 	var ids, side []string
 	for _, i := range n.random.Perm(len(n.nodes))[:1+n.random.IntN(len(n.nodes)/2)] {
-		ids = append(ids, n.nodes[i].Do(n.T, "CLUSTER", "MYID").Text())
+		ids = append(ids, n.nodes[i].Do(n.TB, "CLUSTER", "MYID").Text())
 		side = append(side, n.nodes[i].Addr())
 	}
 	n.bus.divide(ids...)
@@ -175,45 +175,45 @@ func (n *nemesis) divide() (string, func()) {
 
 func (n *nemesis) moveSlot() (string, func()) {
 	name := names[n.random.IntN(len(names))]
-	from, masters := n.cluster.MasterOf(n.T, name), n.cluster.Masters(n.T)
+	from, masters := n.cluster.MasterOf(n.TB, name), n.cluster.Masters(n.TB)
 	to := masters[(slices.Index(masters, from)+1)%len(masters)]
-	n.cluster.MoveSlot(n.T, config.Slot(name), to)
+	n.cluster.MoveSlot(n.TB, config.Slot(name), to)
 	return fmt.Sprintf("move the slot of %s to %s", name, to.Addr()), nil
 }
 
 func (n *nemesis) killClients() (string, func()) {
 	server := n.master()
-	return fmt.Sprintf("kill the %d clients of %s", server.KillAllClients(n.T), server.Addr()), nil
+	return fmt.Sprintf("kill the %d clients of %s", server.KillAllClients(n.TB), server.Addr()), nil
 }
 
 func (n *nemesis) flushScripts() (string, func()) {
 	server := n.master()
-	server.Do(n.T, "SCRIPT", "FLUSH")
+	server.Do(n.TB, "SCRIPT", "FLUSH")
 	return "flush the scripts of " + server.Addr(), nil
 }
 
 // fillMemory makes the server refuse writes that need memory (OOM).
 func (n *nemesis) fillMemory() (string, func()) {
 	server := n.master()
-	server.Do(n.T, "CONFIG", "SET", "maxmemory", "1")
-	return "leave no memory to " + server.Addr(), func() { server.Do(n.T, "CONFIG", "SET", "maxmemory", "0") }
+	server.Do(n.TB, "CONFIG", "SET", "maxmemory", "1")
+	return "leave no memory to " + server.Addr(), func() { server.Do(n.TB, "CONFIG", "SET", "maxmemory", "0") }
 }
 
 func (n *nemesis) failToSave() (string, func()) {
 	server := n.master()
-	return "have " + server.Addr() + " fail to save", server.FailToSave(n.T)
+	return "have " + server.Addr() + " fail to save", server.FailToSave(n.TB)
 }
 
 func (n *nemesis) forbidScripts() (string, func()) {
 	server := n.master()
-	server.Do(n.T, "ACL", "SETUSER", "default", "-@scripting")
-	return "forbid scripts on " + server.Addr(), func() { server.Do(n.T, "ACL", "SETUSER", "default", "+@all") }
+	server.Do(n.TB, "ACL", "SETUSER", "default", "-@scripting")
+	return "forbid scripts on " + server.Addr(), func() { server.Do(n.TB, "ACL", "SETUSER", "default", "+@all") }
 }
 
 // changePassword sets one that the clients don't have, and cuts their connections.
 func (n *nemesis) changePassword() (string, func()) {
 	server := n.master()
-	admin := server.Dial(n.T)
+	admin := server.Dial(n.TB)
 	do := func(command ...string) {
 		_, err := admin.Do(command...)
 		require.NoError(n, err)

@@ -30,7 +30,7 @@ type servers struct {
 }
 
 // startServers starts them. A silent one is given up after two leases.
-func startServers(t *testing.T, topology string, lease time.Duration) *servers {
+func startServers(t testing.TB, topology string, lease time.Duration) *servers {
 	t.Helper()
 	switch topology {
 	case "single":
@@ -66,7 +66,7 @@ func startServers(t *testing.T, topology string, lease time.Duration) *servers {
 }
 
 // connect gives a process a relay to each server, and the redisson.yaml that leads through them.
-func (s *servers) connect(t *testing.T, p *process) {
+func (s *servers) connect(t testing.TB, p *process) {
 	t.Helper()
 	lease := p.Lease.Milliseconds()
 	var addresses, table []string

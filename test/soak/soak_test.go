@@ -76,9 +76,10 @@ func TestLocksKeepTheirPromisesThroughFaults(t *testing.T) {
 func isLong() bool { return os.Getenv("REDLATCH_SOAK_SECONDS") != "" }
 
 // soak runs four processes beside a nemesis, and judges their history.
-func soak(t *testing.T, seed uint64, topology string, length time.Duration) {
+func soak(t testing.TB, seed uint64, topology string, length time.Duration) {
 	t.Helper()
 	size.NotShort(t)
+	t = withReasonsLast(t)
 	n := newNemesis(t, seed, topology)
 	t.Logf("seed %d on %s for %v, with leases of %v", seed, topology, length, n.lease)
 	complete := false
@@ -123,7 +124,7 @@ func soak(t *testing.T, seed uint64, topology string, length time.Duration) {
 
 // shortLease is a second, or up to four if this process gets only a small part of a processor. The
 // others get no more, and must not lose their locks by that.
-func shortLease(t *testing.T) time.Duration {
+func shortLease(t testing.TB) time.Duration {
 	t.Helper()
 	used := func() time.Duration {
 		var u unix.Timespec
@@ -139,7 +140,7 @@ func shortLease(t *testing.T) time.Duration {
 }
 
 // newNemesis starts the servers and the processes. If the test fails, it shows what was broken.
-func newNemesis(t *testing.T, seed uint64, topology string) *nemesis {
+func newNemesis(t testing.TB, seed uint64, topology string) *nemesis {
 	t.Helper()
 	dir, lease := t.ArtifactDir(), shortLease(t)
 	h, err := openHistory(dir, "nemesis")
@@ -153,7 +154,7 @@ func newNemesis(t *testing.T, seed uint64, topology string) *nemesis {
 	r, err := openResource(dir)
 	require.NoError(t, err)
 	n := &nemesis{
-		T: t, history: h, servers: startServers(t, topology, lease), resource: r, dir: dir, lease: lease,
+		TB: t, history: h, servers: startServers(t, topology, lease), resource: r, dir: dir, lease: lease,
 		random: rand.New(rand.NewPCG(seed, 0)),
 	}
 	// The judge learns from releases how busy the machine is. Sending scripts while four processes
