@@ -53,6 +53,8 @@ type Replication struct {
 	Syncs int64
 	// Presumed says that the master refuses INFO, so the list is not its own. See [Presume].
 	Presumed bool
+	// Counted says that the master lists no replica, so Replicas comes from connected_slaves.
+	Counted bool
 }
 
 // Replica is a line such as "slave0:ip=…,port=…,state=online,offset=7,lag=0".
@@ -75,18 +77,29 @@ func ReadReplication(text string) Replication {
 		Backlog: info.Field("repl_backlog_active") == "1",
 		Syncs:   info.Number("sync_full") + info.Number("sync_partial_ok"),
 	}
+	hasLines := false
 	for key, value := range info.Fields {
 		if strings.HasPrefix(key, "slave") && strings.Contains(value, "=") && len(r.Replicas) < maxReplicas {
-			r.add(readReplica(value))
+			hasLines = true
+			if !isRDBChannel(value) {
+				r.add(readReplica(value))
+			}
 		}
 	}
-	if len(r.Replicas) == 0 {
+	if !hasLines {
 		for range min(info.Number("connected_slaves"), maxReplicas) {
 			r.add(Replica{Online: true, Lag: -1})
 		}
+		r.Counted = len(r.Replicas) > 0
 	}
 	slices.SortStableFunc(r.Replicas, func(a, b Replica) int { return cmp.Compare(b.Offset, a.Offset) })
 	return r
+}
+
+// isRDBChannel says whether a line is Valkey's second connection to a replica, which only carries
+// the copy of a dual-channel sync. The replica has its own line before it can acknowledge a write.
+func isRDBChannel(line string) bool {
+	return slices.Contains(strings.Split(line, ","), "type=rdb-channel")
 }
 
 // add tells apart replicas behind one NAT.

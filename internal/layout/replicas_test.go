@@ -31,3 +31,10 @@ func TestReplicasOfOtherServersAreRead(t *testing.T) {
 		require.Equal(t, want, ReadReplication(text).Replicas, text)
 	}
 }
+
+func TestConnectionForACopyIsNoReplica(t *testing.T) {
+	const copying = "\r\nslave0:ip=h,port=1,state=wait_bgsave,offset=0,lag=0,type=rdb-channel\r\n"
+	const main = "slave1:ip=h,port=1,state=bg_transfer,offset=0,lag=0,type=main-channel\r\n"
+	require.Equal(t, Replication{}, ReadReplication("connected_slaves:1"+copying))
+	require.Equal(t, Replication{Replicas: []Replica{{Address: "h:1"}}}, ReadReplication("connected_slaves:2"+copying+main))
+}

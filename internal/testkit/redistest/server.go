@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -146,6 +147,20 @@ func (s *Server) Restart(t testing.TB) {
 		t.Fatalf("redistest: restart the server: %v", err)
 	}
 	s.stopped.Store(false)
+}
+
+// StallSyncs writes a key over which each full sync, and each atomic move of that key's slot, takes
+// minutes. resume deletes all keys, which breaks off such a sync, so that the replica begins again.
+func (s *Server) StallSyncs(t testing.TB, key string) (resume func()) {
+	t.Helper()
+	s.Do(t, "SET", key, "slow")
+	s.Do(t, "CONFIG", "SET", "rdb-key-save-delay", strconv.FormatInt((5*time.Minute).Microseconds(), 10))
+	resume = func() {
+		s.Do(t, "CONFIG", "SET", "rdb-key-save-delay", "0")
+		s.Do(t, "FLUSHALL")
+	}
+	t.Cleanup(resume) // the server's child process would outlive the server
+	return resume
 }
 
 // FailToSave makes the server unable to save, as with a full disk: there is a folder where it wants

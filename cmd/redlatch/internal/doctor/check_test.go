@@ -55,6 +55,20 @@ func TestOnlyAReplicaThatIsLateGetsAWarning(t *testing.T) {
 	}
 }
 
+func TestBareCountOfReplicasIsBelievedUnlessASlotMoveCanRaiseIt(t *testing.T) {
+	const cluster, redis84 = "\r\ncluster_enabled:1", "\r\nmem_cluster_slot_migration_output_buffer:0"
+	const line = "\r\nslave0:ip=a,port=1,state=online,offset=7,lag=0"
+	for said, want := range map[string]int{
+		"connected_slaves:2":                            2,
+		"connected_slaves:2" + cluster:                  2,
+		"connected_slaves:2" + redis84:                  2,
+		"connected_slaves:2" + cluster + redis84:        0,
+		"connected_slaves:3" + line + cluster + redis84: 1,
+	} {
+		require.Len(t, vitals{Info: layout.Info(said)}.replicas(), want, said)
+	}
+}
+
 func TestSentinelsGetAWarningUnlessMostAreAlive(t *testing.T) {
 	require.Equal(t, Fine, judgeSentinels(3, 5).Level)
 	for voters, want := range map[int]string{6: "If one more fails", 7: "All locks stop"} {

@@ -15,8 +15,20 @@ import (
 // silentReplica is the lag, in seconds, at which a client treats a replica as missing.
 const silentReplica = 2
 
+// replicas returns the master's replicas. Since Redis 8.4, a cluster's node also counts the
+// connections of an atomic slot move in connected_slaves, and lists only its real replicas. So the
+// bare count is believed only of other servers, which may hide their replicas.
+func (v vitals) replicas() []layout.Replica {
+	list := layout.ReadReplication(string(v.Info))
+	movesSlotsAtomically := v.Number("cluster_enabled") == 1 && v.Field("mem_cluster_slot_migration_output_buffer") != ""
+	if list.Counted && movesSlotsAtomically {
+		return nil
+	}
+	return list.Replicas
+}
+
 func checkReplicas(v vitals) (Finding, bool) {
-	replicas := layout.ReadReplication(string(v.Info)).Replicas
+	replicas := v.replicas()
 	if _, isReplica := v.ReplicaOf(); isReplica { // checkVersion reports that
 		return Finding{}, false
 	}
@@ -91,7 +103,7 @@ func checkAliases(peers []layout.Peer) (found []Finding) {
 // replica. INFO has the field min_slaves_good_slaves only if the setting is on.
 func checkCutOff(v vitals) (Finding, bool) {
 	on := v.Field("min_slaves_good_slaves") != ""
-	switch replicas := v.Number("connected_slaves"); {
+	switch replicas := len(v.replicas()); {
 	case on && replicas < 2:
 		return Finding{
 			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
