@@ -16,14 +16,14 @@ import (
 // through ListParamsLocked and recordListReply too.
 
 // awaitNotification sleeps until the wait list notifies the first waiter, or the attempt that
-// waitlist.Place has planned is due. It returns at the time until at the latest, and earlier if the
+// planAttempt has planned is due. until is the time of the next poll. It returns earlier if the
 // subscription or another call wakes the waiter. It returns an error if the call must stop.
 func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.Instant) error {
 	timer := time.NewTimer(until.Sub(w.session.Now()))
 	defer timer.Stop()
 	for {
-		p, attemptAt := w.planAttempt()
-		left := min(attemptAt, until).Sub(w.session.Now())
+		p, attemptAt := w.planAttempt(until)
+		left := attemptAt.Sub(w.session.Now())
 		if left <= 0 {
 			if notified := attemptAt == 0; notified {
 				w.Call.Report(event.Woken)
@@ -51,15 +51,20 @@ func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.In
 
 // planAttempt returns the queue's position in the wait list, and the time at which the first waiter
 // must try next. The time is 0 if the wait list has notified the waiter. While the list keeps a
-// free lock for others, the time is no later than the call's last attempt before its deadline.
-func (w *Waiter[C]) planAttempt() (p *place, attemptAt clock.Instant) {
+// free lock for others, the time is no later than the call's last attempt before its deadline. Nor
+// is it later than poll, unless the waiter follows a scout.
+func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	p = w.placeLocked()
 	if p.sub.Err() != nil {
 		p.update(func() { p.Unsubscribed(w.session.Now()) })
 	}
-	attemptAt, heldBack := p.plan()
+	follows := w.followsLocked()
+	attemptAt, heldBack := p.plan(follows)
+	if !follows {
+		attemptAt = min(attemptAt, poll)
+	}
 	w.setHeldBackLocked(heldBack)
 	if heldBack && !w.sentLastAttempt {
 		attemptAt = min(attemptAt, w.lastAttemptAtLocked())
@@ -198,12 +203,14 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 		}
 	})
 	w.setHeldBackLocked(o.Place.HeldBack > 0)
+	w.joinReadersLocked()
 }
 
 // RecordGrantLocked records that Redis has granted an attempt. It sends no request, because the
 // script that granted the lock has also removed the queue's entry from the wait list.
 func (w *Waiter[C]) RecordGrantLocked() {
 	w.shareLastLookLocked()
+	w.dissolveReadersLocked()
 	if q := w.queue; w.listed && q != nil && q.place != nil {
 		q.place.update(q.place.Granted)
 		q.heldBack = false

@@ -46,12 +46,17 @@ func (p *place) update(change func()) {
 }
 
 // plan returns when the first waiter must try next, and whether the lock is free but the wait list
-// keeps it for another client.
-func (p *place) plan() (attemptAt clock.Instant, heldBack bool) {
+// keeps it for another client. follows says whether a scout makes that waiter's timed attempts.
+func (p *place) plan(follows bool) (attemptAt clock.Instant, heldBack bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.SetFollower(follows)
 	return p.AttemptAt(), p.HeldBack()
 }
+
+// notify makes the first waiter try, as a notification by the wait list does. In contrast to a
+// wake-up, that does not cut short the pause after a failed attempt.
+func (p *place) notify() { p.update(p.Notify) }
 
 func (p *place) lastRelease() clock.Instant {
 	p.mu.Lock()

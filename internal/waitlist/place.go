@@ -46,6 +46,7 @@ type Place struct {
 	silenceAt  clock.Instant
 	releasedAt clock.Instant // when the latest release message arrived
 	released   bool          // a release message has arrived since the latest attempt was sent
+	follower   bool          // see SetFollower
 
 	overtaking overtaking // only for a grouped lock
 }
@@ -166,13 +167,24 @@ func (p *Place) Unsubscribed(now clock.Instant) {
 	p.attemptAt = min(p.attemptAt, now.Add(Stall))
 }
 
+// Notify records that the waiter must try immediately.
+func (p *Place) Notify() { p.state = stateNotified }
+
+// SetFollower records whether another waiter of the client makes the timed attempts for this
+// waiter. A follower tries only after a notification or a release.
+func (p *Place) SetFollower(follower bool) { p.follower = follower }
+
 // AttemptAt returns the time at which the waiter must try, unless a message changes the plan. It
 // returns 0 if the waiter has been notified, and clock.Never if no attempt is planned.
 func (p *Place) AttemptAt() clock.Instant {
-	if p.state == stateNotified {
+	switch {
+	case p.state == stateNotified:
 		return 0
+	case p.follower:
+		return p.silenceAt
+	default:
+		return min(p.attemptAt, p.silenceAt)
 	}
-	return min(p.attemptAt, p.silenceAt)
 }
 
 // HeldBack reports whether the lock is free but the wait list keeps it for another client, as far

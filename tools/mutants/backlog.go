@@ -54,7 +54,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: a permit's holder that hangs up counts as a waiter", "internal/wait/hangup.go",
-		"return s.runsUnderPermit &&", "return !OUT && s.runsUnderPermit &&",
+		"s.granted.Sub(s.began) >", "!OUT && s.granted.Sub(s.began) >",
 	},
 	{
 		"backlog: a program's own cancellation of a permit is no hang-up", "internal/wait/hangup.go",
@@ -64,9 +64,34 @@ var backlogRules = []rule{
 		"backlog: hang-ups put a waiter back only once", "internal/wait/hangup.go",
 		"wasPutBack.Store(true)", "wasPutBack.Store(!OUT)",
 	},
+	{
+		"backlog: a reader shares its scout's evidence of an outage", "internal/wait/scout.go",
+		"return w.group != nil && w.group.askedAt != 0", "return !OUT && w.group != nil && w.group.askedAt != 0",
+	},
+	{
+		"backlog: readers meet the outage of their scout", "internal/wait/scout.go",
+		"if w.scoutsLocked() {", "if !OUT && w.scoutsLocked() {",
+	},
+	{
+		"backlog: the next scout repeats an unanswered attempt", "internal/wait/scout.go",
+		"case i == 0 && g.askedAt != 0:", "case !OUT && i == 0 && g.askedAt != 0:",
+	},
+	{
+		"backlog: the next scout makes the timed attempts", "internal/wait/scout.go",
+		"case i == 0:", "case !OUT && i == 0:",
+	},
+	{
+		"backlog: a scout's grant wakes its followers", "internal/wait/scout.go",
+		"if reader != w {", "if !OUT && reader != w {",
+	},
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
+	"backlog: a scout's grant wakes its followers":                    {"test/faults", "TestSleepingReadersWakeWithoutAnyMessage"},
+	"backlog: a reader shares its scout's evidence of an outage":      {"test/faults", "TestSleepingReadersReportAFreeze"},
+	"backlog: readers meet the outage of their scout":                 {"test/faults", "TestSleepingReadersFailTogether"},
+	"backlog: the next scout repeats an unanswered attempt":           {"test/faults", "TestReaderThatLeavesDuringItsPollIsNoOutage"},
+	"backlog: the next scout makes the timed attempts":                {"test/faults", "TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay"},
 	"backlog: a refusal before the call is no evidence":               {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":            {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
 	"backlog: the grant of the waiter before is no other owner":       {"test/faults", "TestGrantOfAWaiterThatHasLeftIsNoOtherOwner"},

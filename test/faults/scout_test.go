@@ -1,0 +1,189 @@
+package faults_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/redlatchtest"
+	"github.com/redlatch/redlatch/rwlock"
+)
+
+// Only the oldest refused reader of a client polls. These tests are about the readers that sleep.
+
+func writeLock(c *redlatch.Client) redlatch.Locker { return rwlock.New(c, fixture.LockName).Write() }
+
+func (s *stage) crash(c *redlatch.Client) {
+	s.server.Down()
+	assert.NoError(s, c.Close())
+	s.server.Up()
+}
+
+// readers is a timetable of n reads, 10 ms apart.
+func readers(n int, from time.Duration, p patience) (calls []*arrival) {
+	for i := range n {
+		calls = append(calls, &arrival{at: from + time.Duration(i)*10*msec, patience: p, work: time.Second})
+	}
+	return calls
+}
+
+// A read at 0.3 s starts the writer's rounds, of which the third lasts from 6.3 to 14.3 s.
+func TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay(t *testing.T) {
+	const cleared = 8300 * msec
+	type scene struct {
+		*stage
+		writer *redlatch.Client
+		slow   *redlatch.Hold
+		giveUp func()
+	}
+	endRead := func(s scene) { assert.NoError(s, s.slow.Unlock(s.Context())) }
+	for how, c := range map[string]struct {
+		clear  func(scene)
+		within time.Duration
+	}{
+		"it gives up":    {func(s scene) { s.giveUp() }, 200 * msec},
+		"it dies":        {func(s scene) { s.crash(s.writer) }, 3 * time.Second},
+		"it writes":      {endRead, 400 * msec},
+		"its round ends": {func(scene) {}, 6200 * msec},
+		"it dies with the lock": {func(s scene) {
+			endRead(s)
+			time.Sleep(50 * msec)
+			s.crash(s.writer)
+		}, 31 * time.Second},
+	} {
+		for _, olderLeave := range []bool{false, true} {
+			nearRedis(t, fmt.Sprint(how, "/older readers give up: ", olderLeave), func(s *stage) {
+				writing, giveUp := context.WithCancel(s.Context())
+				defer giveUp()
+				now := scene{s, s.server.Client(), redlatchtest.Hold(s, readLock(s.other)), giveUp}
+				s.at(10*msec, func() {
+					_ = redlatch.Run(writing, writeLock(now.writer), func(ctx context.Context) error { return workFor(ctx, 100*msec) })
+				})
+				s.at(cleared, func() { c.clear(now) })
+				patient, others := readers(20, 7300*msec, patience{}), readers(1, 300*msec, patience{})
+				if olderLeave {
+					others = append(others, readers(20, 7*time.Second, patience{wait: 1200 * msec})...)
+				}
+				s.lock(readLock(s.client), slices.Concat(patient, others)...)
+				s.requireFinished(100, patient)
+				for _, read := range patient {
+					require.InDelta(s, cleared+c.within/2, read.got, float64(c.within/2))
+				}
+			})
+		}
+	}
+}
+
+// Two writers wait. The oldest reader gives up, and then the first writer. The next reader has
+// outlasted the second writer's round, and passes although the younger readers must wait.
+func TestOlderReaderPassesAfterItsRound(t *testing.T) {
+	nearRedis(t, "read", func(s *stage) {
+		slow := redlatchtest.Hold(s, readLock(s.other))
+		s.at(15*time.Second, func() { assert.NoError(s, slow.Unlock(s.Context())) })
+		s.at(10*msec, func() { s.lock(writeLock(s.server.Client()), &arrival{patience: patience{wait: 13 * time.Second}}) })
+		s.at(6200*msec, func() { s.lock(writeLock(s.server.Client()), &arrival{}) })
+		old, young := &arrival{at: 7 * time.Second}, readers(20, 12700*msec, patience{})
+		s.lock(readLock(s.client), append(young,
+			&arrival{at: 100 * msec}, // the first writer's third round lasts from 6.1 to 14.1 s
+			&arrival{at: 6500 * msec, patience: patience{wait: 6400 * msec}}, // the second's begins at 12.5 s
+			old)...)
+		require.NoError(s, old.err)
+		require.Less(s, old.got, 14200*msec)
+		require.Greater(s, inOrderOfService(young)[0].got, 15*time.Second)
+	})
+}
+
+// The writer gives up during the freeze, so nobody is in the readers' way.
+func TestSleepingReadersReportAFreeze(t *testing.T) {
+	for name, oldest := range map[string][]*arrival{
+		"they wait alike":          nil,
+		"the oldest is patient":    readers(1, 100*msec, patience{wait: 5 * time.Second}),
+		"older ones leave in turn": readers(10, 100*msec, patience{}),
+	} {
+		nearRedis(t, name, func(s *stage) {
+			for i, c := range oldest {
+				if c.wait == 0 {
+					c.patience = patience{cancel: time.Second + time.Duration(i)*200*msec}
+				}
+			}
+			redlatchtest.Hold(s, readLock(s.other))
+			s.at(10*msec, func() { s.lock(writeLock(s.server.Client()), &arrival{patience: patience{wait: 1500 * msec}}) })
+			s.stall(800*msec, 6*time.Second)
+			calls := readers(20, 250*msec, patience{wait: 3 * time.Second})
+			s.lock(readLock(s.client), slices.Concat(oldest, calls)...)
+			require.Equal(s, 100.0, percentWith(redlatch.ErrUnavailable, calls))
+		})
+	}
+}
+
+// behindWriter starts readers whose waits begin in this order, behind a writer that holds the lock.
+func behindWriter(t *testing.T, waits ...time.Duration) (r *fixture.Fixture, calls []*fixture.Call) {
+	r = fixture.New(t, func(c *config.Config) { *c = config.Config{Servers: c.Servers} })
+	r.Take(writeLock(r.Other), redlatch.WithLease(time.Hour))
+	for _, wait := range waits {
+		calls = append(calls, r.Start(readLock(r.Client), redlatch.WithWait(wait)))
+		time.Sleep(10 * msec)
+	}
+	return r, calls
+}
+
+// Redis is healthy, and only the poll of the oldest reader is under way when its caller leaves.
+func TestReaderThatLeavesDuringItsPollIsNoOutage(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		r, calls := behindWriter(t, time.Hour)
+		time.Sleep(7 * time.Second)
+		next := r.Start(readLock(r.Client), redlatch.WithWait(7*time.Second)) // too short for its own poll
+		time.Sleep(100 * msec)
+		late := make(chan struct{})
+		r.Relay.Next(redistest.SendsScript(), redistest.HoldReply(late)).AwaitRequest(t)
+		asked := r.Relay.Next(fixture.RunsScript("read_acquire"), redistest.Pass())
+		left := time.Now()
+		calls[0].GiveUp(fixture.ErrCallerLeft)
+		require.ErrorIs(t, calls[0].Ends(), context.Canceled)
+		close(late)
+		asked.AwaitRequest(t)
+		require.Less(t, time.Since(left), time.Second, "the next reader must ask before that poll counts as slow")
+		require.ErrorIs(t, next.Ends(), redlatch.ErrNotAcquired)
+	})
+}
+
+// The subscription stays healthy, so only the oldest reader's poll meets the outage.
+func TestSleepingReadersFailTogether(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		r, calls := behindWriter(t, slices.Repeat([]time.Duration{time.Hour}, 20)...)
+		r.Relay.OnRequest(func(cmd []string) redistest.Action {
+			if redistest.SendsScript()(cmd) {
+				return redistest.AnswerError("LOADING Redis is loading the dataset in memory")
+			}
+			return redistest.Pass()
+		})
+		time.Sleep(10 * time.Second)
+		for _, call := range calls {
+			require.ErrorIs(t, call.Ends(), redlatch.ErrUnavailable)
+			require.Less(t, call.Took, 25*time.Second)
+		}
+		r.Relay.OnRequest(nil)
+	})
+}
+
+func TestSleepingReadersWakeWithoutAnyMessage(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		r, calls := behindWriter(t, slices.Repeat([]time.Duration{time.Hour}, 20)...)
+		r.Relay.OnMessage(func(redistest.Message) bool { return false })
+		_, err := rwlock.New(r.Other, fixture.LockName).Write().ForceUnlock(t.Context())
+		require.NoError(t, err)
+		for _, call := range calls {
+			call.Succeeds()
+			require.Less(t, call.Took, 13*time.Second, "one poll")
+		}
+	})
+}
