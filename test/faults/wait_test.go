@@ -114,7 +114,7 @@ func TestRefusedSubscriptionIsAskedForAgain(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		r := fixture.New(t, fixture.NoFallbackPoll)
 		hold := r.Take(r.OtherLock())
-		trap := r.Relay.Next(subscribes, redistest.AnswerError("NOPERM this user has no permissions to access one of the channels"))
+		trap := r.Relay.Next(subscribes, redistest.AnswerError("ERR unknown command 'subscribe'"))
 		first := r.Start(r.Lock())
 		behind := r.Start(r.Lock())
 		trap.AwaitRequest(t)
@@ -124,7 +124,7 @@ func TestRefusedSubscriptionIsAskedForAgain(t *testing.T) {
 		case <-behind.Done:
 			refused, other = behind, first
 		}
-		require.ErrorContains(t, refused.Ends(), "ACL")
+		require.ErrorContains(t, refused.Ends(), "unknown command")
 		later := r.Start(r.Lock())
 		r.AwaitListener()
 		r.Release(hold)

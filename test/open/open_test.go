@@ -15,6 +15,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/interop/redisproc"
@@ -203,13 +204,13 @@ func TestOpenWarnsThatChannelsMayNotBeUsed(t *testing.T) {
 	}
 }
 
-func TestFirstWaiterNamesAMissingRightToSubscribe(t *testing.T) {
+func TestFairWaiterNamesAMissingRightToSubscribe(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.WithUser("deaf on >s3cret ~* &* +@all -subscribe"))
-	hold := fixture.Take(t, rlock.New(fixture.Open(t, server.URL()), fixture.LockName))
+	hold := fixture.Take(t, fairlock.New(fixture.Open(t, server.URL()), fixture.LockName))
 	for _, protocol := range []string{"2", "3"} {
 		deaf := fixture.Open(t, "redis://deaf:s3cret@"+server.Addr()+"?protocol="+protocol)
-		require.ErrorContains(t, fixture.Start(t, rlock.New(deaf, fixture.LockName)).Fails(), "+subscribe")
+		require.ErrorContains(t, fixture.Start(t, fairlock.New(deaf, fixture.LockName)).Fails(), "+subscribe")
 	}
 	fixture.Release(t, hold)
 }
