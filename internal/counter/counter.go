@@ -71,10 +71,19 @@ func (c *Counter) Notified(answer lua.Grant) {
 	}
 	if answer.Count.Receivers < 0 {
 		c.Session.Servers.NoteRefusedMessage(c.Keys.Counter)
+		c.wakeWaiters()
 		c.part.refusedMessage.Do(func() {
 			c.Session.Log.Warn("the server refused to notify the waiters; those of Java may sleep for ever; "+
 				"other such cases are not logged", "channel", c.Keys.Channel,
 				"grant", reply.MessagesRule(config.ChannelPrefix, c.Session.Servers.Sharded(c.Keys.Counter)))
 		})
 	}
+}
+
+// wakeWaiters stands in for a message that the server has refused. Without it, each release would
+// leave the permits unused until a poll, and calls would time out at an idle semaphore.
+func (c *Counter) wakeWaiters() {
+	c.Session.Mu.Lock()
+	defer c.Session.Mu.Unlock()
+	c.part.waiters.WakeLocked(func(name string) bool { return name == c.Keys.Counter })
 }

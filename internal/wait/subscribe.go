@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/lua"
@@ -55,7 +56,7 @@ func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscripti
 		return nil, 0, err
 	}
 	sub, joined := w.subscribe()
-	if err := sub.Err(); err != nil {
+	if err := sub.Err(); err != nil && !w.pollsAfter(err) {
 		return nil, 0, err
 	}
 	if joined && sub.Confirmed() && w.mayHaveMissedMessage(sub, refusal.Sent) {
@@ -68,6 +69,13 @@ func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscripti
 		until = min(until, w.nextFastPoll())
 	}
 	return sub, until, nil
+}
+
+// pollsAfter reports whether the waiter goes on although its subscription has failed with err. A
+// user whose ACL has no channels polls, because a refused subscription is never confirmed. At a
+// fair lock the call fails: all other services would have to wait for its polls.
+func (w *Waiter[C]) pollsAfter(err error) bool {
+	return !w.params.Ranked && reply.Of(err).Kind == reply.Forbidden
 }
 
 // nextFallbackPoll returns the time at which the waiter tries again if no message arrives.
