@@ -54,10 +54,11 @@ func Do(ctx context.Context, l Locker, fn func(context.Context) error, opts ...A
 type protectedResult func(releasing context.Context, hold *Hold, work, release error) error
 
 // logRelease logs nothing if the deadline has only kept Run from waiting for the reply. The client
-// logs a release that it must give up.
+// logs a release that it must give up, and now and then that the server refuses messages.
 func logRelease(releasing context.Context, hold *Hold, work, release error) error {
 	pending := releasing.Err() != nil && errors.Is(release, ErrUnavailable) && !errors.Is(release, ErrRefused)
-	if release == nil || pending {
+	onlyUnpublished := errors.Is(release, fault.ErrUnpublished) && !errors.Is(release, ErrUnavailable)
+	if release == nil || pending || onlyUnpublished {
 		return work
 	}
 	if s := ref.SessionWithLog(hold.held()); s != nil {

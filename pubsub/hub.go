@@ -27,7 +27,8 @@ type Options struct {
 	// so that many channels share one batch. 0 or less means none.
 	Linger time.Duration
 
-	// Logger gets lost connections, refusals and recoveries. Nil discards them.
+	// Logger gets lost connections, refusals and recoveries. Nil discards them. Of the channels that
+	// the ACL refuses, one in 10 minutes is a warning, and the others have the level Debug.
 	Logger *slog.Logger
 
 	// Changed is called when the connection is lost although a channel has members, with the

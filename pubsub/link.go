@@ -29,6 +29,8 @@ const (
 	// steady is how long a connection or subscription must last before the pauses start again with
 	// the shortest one.
 	steady = 2 * time.Second
+	// forbiddenEvery is the interval between the warnings about channels that the ACL refuses.
+	forbiddenEvery = 10 * time.Minute
 )
 
 // link is one connection to one server. It makes the server's subscriptions follow the Hub's table.
@@ -58,6 +60,7 @@ type link struct {
 
 	// Only for run.
 	lostAt       time.Time // when a loss was reported; zero while there is a connection, or nobody needs one
+	forbiddenAt  time.Time // when a refusal by the ACL was last logged as a warning
 	connectPacer pacer     // between attempts to connect
 	connectAt    time.Time // the next one
 	retryPacer   pacer     // between attempts for the deferred channels
@@ -341,14 +344,26 @@ func (l *link) send(c *conn, batch []*channel, timeout time.Duration, command fu
 	l.hub.mu.Unlock()
 	for i, refusal := range refusals {
 		if refusal != nil {
-			level := slog.LevelWarn
-			if reply.Of(refusal).Kind == reply.Moved { // the waiter joins again where the slot is now
-				level = slog.LevelDebug
-			}
-			l.log.Log(l.ctx, level, refused, slog.String("channel", batch[i].name), slog.Any("error", refusal))
+			l.log.Log(l.ctx, l.levelOf(refusal), refused, slog.String("channel", batch[i].name), slog.Any("error", refusal))
 		}
 	}
 	return nil
+}
+
+// levelOf returns the level at which the log gets a refusal. An ACL refuses each waiter's channel,
+// so such a refusal is a warning only once within forbiddenEvery.
+func (l *link) levelOf(refusal error) slog.Level {
+	switch kind := reply.Of(refusal).Kind; {
+	case kind == reply.Moved: // the waiter joins again where the slot is now
+		return slog.LevelDebug
+	case kind != reply.Forbidden:
+		return slog.LevelWarn
+	case time.Since(l.forbiddenAt) < forbiddenEvery:
+		return slog.LevelDebug
+	default:
+		l.forbiddenAt = time.Now()
+		return slog.LevelWarn
+	}
 }
 
 // takeUnsubscribes returns the next channels to unsubscribe. From now on, a Join of one of them

@@ -40,7 +40,7 @@ func TestDoctorSaysWhatIsWrongAndHowBad(t *testing.T) {
 		"without a file": {cli.ExitFailed, []string{"warning", "no append-only file"}, nil, nil},
 		"evicts": {cli.ExitFaulty, []string{"error", "maxmemory-policy allkeys-lru", "Set maxmemory-policy to noeviction"}, nil,
 			[]redistest.Option{redistest.WithConfig("maxmemory", "100mb"), redistest.WithConfig("maxmemory-policy", "allkeys-lru")}},
-		"deaf": {cli.ExitFaulty, []string{"can't use all locks", "&redisson_* +publish +subscribe"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
+		"deaf": {cli.ExitFaulty, []string{"can't use all locks", "&redisson_* +publish +subscribe", "those in Java get no message"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
 			[]redistest.Option{redistest.WithUser(user + "resetchannels")}},
 		"without rights": {cli.ExitFaulty, []string{" can't use all locks: ", "'hset' command."},
 			[]string{"--no-trial", "--username", "user", "--password-file", write(t, "password", "word")},

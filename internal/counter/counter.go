@@ -6,7 +6,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/fault"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -63,20 +62,15 @@ func (c *Counter) Read(ctx context.Context) (lua.Grant, error) {
 	return c.Query(ctx, func() lua.Call[lua.Grant] { return lua.CounterRead(c.Keys, c.Session.Wall()) })
 }
 
-// Notified follows a change that may have sent a message. It logs once that the server refuses
-// messages. The change has counted, so that is no error.
+// Notified follows a change that may have sent a message. If the server has refused the message,
+// the change has still counted, so that is no error.
 func (c *Counter) Notified(answer lua.Grant) {
 	if c.othersWait(answer.Count) {
 		c.remindLater(answer.Count.Value)
 	}
 	if answer.Count.Receivers < 0 {
-		c.Session.Servers.NoteRefusedMessage(c.Keys.Counter)
+		c.Session.NoteRefusedMessage(c.Keys.Counter)
 		c.wakeWaiters()
-		c.part.refusedMessage.Do(func() {
-			c.Session.Log.Warn("the server refused to notify the waiters; those of Java may sleep for ever; "+
-				"other such cases are not logged", "channel", c.Keys.Channel,
-				"grant", reply.MessagesRule(config.ChannelPrefix, c.Session.Servers.Sharded(c.Keys.Counter)))
-		})
 	}
 }
 

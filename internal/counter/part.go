@@ -13,9 +13,8 @@ import (
 
 // part has what the counters of one client share: waiters, receipts and background retries.
 type part struct {
-	session        *session.Session
-	refusedMessage sync.Once
-	neverSet       sync.Once
+	session  *session.Session
+	neverSet sync.Once
 
 	// Guarded by the session's mutex.
 

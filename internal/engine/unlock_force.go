@@ -7,10 +7,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/kinds"
-	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/lua"
 )
@@ -41,9 +39,9 @@ func (e *Engine) ForceRelease(ctx context.Context, l *Lock) (freed bool, err err
 			changed = e.loseHolders(gone, why)
 		}
 		if result.Unpublished != "" {
-			l.Engine.session.Servers.NoteRefusedMessage(l.Key)
-			return fmt.Errorf("released, but the server refused to notify the waiters on %s; add %s to the user's ACL rule: %s",
-				l.Kind.Channel(l.Key, "*"), reply.MessagesRule(config.ChannelPrefix, l.Engine.session.Servers.Sharded(l.Key)), result.Unpublished)
+			rule := l.Engine.session.NoteRefusedMessage(l.Key)
+			return fmt.Errorf("%w on %s; add %s to the user's ACL rule: %s",
+				fault.ErrUnpublished, l.Kind.Channel(l.Key, "*"), rule, result.Unpublished)
 		}
 		return nil
 	})

@@ -49,6 +49,9 @@ var ErrNoMinHold = errors.New("WithMinHold: a lock of this kind can't be kept af
 // ErrReleased is why a hold has ended after its own release.
 var ErrReleased = fmt.Errorf("already released: %w", ErrNotHeld)
 
+// ErrUnpublished is a release that has freed the lock, and whose message the server has refused.
+var ErrUnpublished = errors.New("released, but the server refused to notify the waiters")
+
 // ErrOverwritten is a loss. It does not match ErrWrongType, which says that nothing was held.
 var ErrOverwritten = fmt.Errorf("%w: its key was overwritten, and holds other data now; "+
 	"store nothing under the name of a lock", ErrLost)

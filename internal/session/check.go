@@ -76,7 +76,7 @@ func (s *Session) warnOf(r topology.Report) {
 	for _, f := range r.Channels {
 		attrs := []any{"server", r.Master.Address(), "command", f.Command, "error", f.Err}
 		if reply.Of(f.Err).Kind == reply.Forbidden {
-			s.Log.Warn("the user's ACL refuses the messages of locks, so only spin locks work in full; for the others grant "+f.Rule, attrs...)
+			s.Log.Warn("the user's ACL refuses the messages of locks, "+withoutMessages+"; grant "+f.Rule, attrs...)
 		} else {
 			s.Log.Warn("messages can't wake waiters here, which then ask again by themselves", attrs...)
 		}

@@ -80,9 +80,10 @@ type Session struct {
 	// to a different master.
 	rerouted atomic.Pointer[chan struct{}]
 
-	working           atomic.Int64 // number of user functions running under a hold; see CountWork
-	unsafeNameWarning sync.Once    // logs only the first name that a cluster would reject
-	infoWarning       sync.Once    // logs only the first master that refuses INFO during its check
+	working            atomic.Int64 // number of user functions running under a hold; see CountWork
+	nextMessageWarning atomic.Int64 // the clock.Instant from which NoteRefusedMessage logs again
+	unsafeNameWarning  sync.Once    // logs only the first name that a cluster would reject
+	infoWarning        sync.Once    // logs only the first master that refuses INFO during its check
 
 	// Mu is the client's mutex. It guards the fields below, and the state of all parts.
 	Mu       Mutex

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -170,4 +171,28 @@ func TestReleaseOfPermitsWithoutChannelsWakesItsOwnClient(t *testing.T) {
 		})
 	}
 	require.NoError(t, calls.Wait())
+}
+
+func TestLogNamesTheMissingChannelsOnceForManyCalls(t *testing.T) {
+	t.Parallel()
+	_, cfg := withoutChannels(t)
+	var log fixture.LogBuffer
+	client := fixture.Client(t, cfg, nil, log.Option())
+	for _, kind := range []fixture.MakeLock{fixture.EveryKind()["plain"], fixture.EveryKind()["write"], permit} {
+		lock := kind(client, uuid.NewString())
+		for range 3 {
+			require.NoError(t, redlatch.Run(t.Context(), lock, func(ctx context.Context) error {
+				_, err := lock.Lock(redlatch.WithoutOwner(ctx), redlatch.WithWait(100*time.Millisecond))
+				require.Error(t, err)
+				return nil
+			}))
+		}
+	}
+	require.NoError(t, client.Close())
+	warnings := regexp.MustCompile(`level=WARN.*`).FindAllString(log.String(), -1)
+	require.Len(t, warnings, 3, "of Open, of a subscription, and of a release")
+	for _, warning := range warnings {
+		require.Contains(t, warning, "&redisson_* +publish +subscribe")
+	}
+	require.Equal(t, 2, log.Count("waiters in Java get no message"))
 }

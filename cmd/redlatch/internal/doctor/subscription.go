@@ -11,8 +11,8 @@ import (
 )
 
 // trySubscription subscribes to a lock's channel and unsubscribes, and reports a refusal. The trial
-// of the locks can miss that: at a distant server, its waiter gets the lock before it subscribes.
-// Any other failure is left to that trial.
+// of the locks can miss that, because its waiter polls, or gets the lock before it subscribes. Any
+// other failure is left to that trial.
 func trySubscription(ctx context.Context, s *locks.Servers, lock string) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, trialWait)
 	defer cancel()
@@ -36,7 +36,7 @@ func trySubscription(ctx context.Context, s *locks.Servers, lock string) []Findi
 	}
 	advice := "Add this to the user's ACL rule: " + reply.MessagesRule(channel, sharded)
 	if err = conn.Do(ctx, join).Error(); reply.Of(err).CommandRefused() {
-		return []Finding{{Level: Fault, Text: fmt.Sprintf("Waiters can't subscribe, so only spin locks can wait: %v", err), Advice: advice}}
+		return []Finding{{Level: Fault, Text: fmt.Sprintf("Waiters can't subscribe, so those in Go poll, and calls can't wait for a fair lock: %v", err), Advice: advice}}
 	}
 	if err = conn.Do(ctx, leave).Error(); reply.Of(err).CommandRefused() {
 		return []Finding{{Level: Warning, Text: fmt.Sprintf("Waiters can't unsubscribe, so subscriptions pile up: %v", err), Advice: advice}}

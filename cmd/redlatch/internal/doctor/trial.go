@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -15,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/printable"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/target"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -35,9 +35,7 @@ func TryKinds(ctx context.Context, servers *locks.Servers, cfg config.Config, na
 		}}
 	}
 	findings, tried := tryLocks(ctx, cfg, unique)
-	if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Level == Fault }) {
-		findings = append(findings, trySubscription(ctx, servers, unique)...)
-	}
+	findings = append(findings, trySubscription(ctx, servers, unique)...)
 	for _, lock := range tried {
 		if err := free.Leftovers(ctx, servers, lock); err != nil {
 			text := fmt.Sprintf("Keys of the lock %s may be left behind: %v", lock, err)
@@ -113,7 +111,12 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (F
 	time.Sleep(trialPause)
 	began = time.Now()
 	if err := hold.Unlock(ctx); err != nil {
-		return failed(errors.Join(err, <-done))
+		waitErr := <-done
+		_ = passed.Unlock(ctx) // a waiter that polls has got the lock
+		if errors.Is(err, fault.ErrUnpublished) {
+			return Finding{Level: Fault, Text: fmt.Sprintf("A %s lock wakes nobody, so waiters in Go poll, and those in Java get no message: %v", kind, err)}, err
+		}
+		return failed(errors.Join(err, waitErr))
 	}
 	err = <-done
 	woke := time.Since(began)

@@ -1,0 +1,28 @@
+package session
+
+import (
+	"time"
+
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/reply"
+)
+
+// refusedMessagesEvery is the interval between the log lines about refused messages.
+const refusedMessagesEvery = 10 * time.Minute
+
+// withoutMessages is what the log says of a user without channels.
+const withoutMessages = "so waiters in Go poll, waiters in Java get no message, and calls can't wait for a fair lock"
+
+// NoteRefusedMessage records that the server has refused to publish a message about a key, and
+// returns the ACL rule that allows such messages. The log names that rule now and then, because
+// each release would repeat it. NoteRefusedMessage never blocks.
+func (s *Session) NoteRefusedMessage(key string) (rule string) {
+	s.Servers.NoteRefusedMessage(key)
+	rule = reply.MessagesRule(config.ChannelPrefix, s.Servers.Sharded(key))
+	now, due := s.Now(), s.nextMessageWarning.Load()
+	if int64(now) >= due && s.nextMessageWarning.CompareAndSwap(due, int64(now.Add(refusedMessagesEvery))) {
+		s.Log.Warn("the server refused to notify the waiters, "+withoutMessages, "key", clip.Text(key), "grant", rule)
+	}
+	return rule
+}
