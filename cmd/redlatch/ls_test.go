@@ -216,7 +216,7 @@ func TestInspectSaysWhatTheStateMeans(t *testing.T) {
 		"busy":    {0, []string{"waits for a hand-off"}},
 		"forever": {0, []string{"never ends by itself", "redlatch unlock forever", "probably a thread of a Java service"}},
 		"quiet":   {0, []string{"ends in ", "unless it is renewed"}},
-		"long":    {0, []string{"ends in ", "its process has ended"}},
+		"long":    {0, []string{"ends in ", "or a long lease"}},
 		"text":    {1, []string{"no lock: it is a string"}},
 		"user":    {1, []string{"no lock: it is a hash with other fields"}},
 		"stuck":   {0, []string{"does not listen any more", "redlatch fair drop stuck " + java}},

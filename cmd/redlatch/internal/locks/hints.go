@@ -180,6 +180,9 @@ func (s *Servers) stateHint(d *Details) Hint {
 
 // goneHints returns a hint for each holder that is no longer connected.
 func goneHints(d *Details) (hints []Hint) {
+	if d.LeftToExpire {
+		return []Hint{leftToExpireHint(d)}
+	}
 	for _, h := range d.Holders {
 		switch {
 		case !h.Gone || len(hints) == hintsShown:
@@ -195,6 +198,16 @@ func goneHints(d *Details) (hints []Hint) {
 		}
 	}
 	return hints
+}
+
+// leftToExpireHint explains the lock that a finished job leaves behind.
+func leftToExpireHint(d *Details) Hint {
+	h := hintf("The lock only waits out a minimum hold or a long lease. That is normal after a job, and freeing the lock " +
+		"can let the job run again. A holder that has crashed under such a lease looks the same.")
+	if len(d.others) > 0 {
+		h.Text += " So does a live holder whose client has a ClientName of its own."
+	}
+	return h
 }
 
 // javaHints returns a hint for each holder whose client is unknown, and so is probably a Java

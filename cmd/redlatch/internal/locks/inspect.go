@@ -29,6 +29,9 @@ type Details struct {
 	StringLock string `json:"stringLock,omitempty"` // "redsync" or "redislock", if the key looks like a lock of that library
 
 	At time.Time `json:"-"` // when it was read, by the server's clock
+	// LeftToExpire means that the only holder is not connected, and that the watchdog has not set the
+	// TTL. A finished job leaves such a lock behind, so that is no sign of a crash.
+	LeftToExpire bool `json:"-"`
 
 	value  string   // the first bytes of the value, if the key is a string
 	unread bool     // the user may not read whether the key is a semaphore
@@ -75,6 +78,16 @@ func (d *Details) GoneFirst() []Holder {
 	return append(gone, others...)
 }
 
+// isLeftToExpire judges by the TTL, because the owner that keeps a lock for its minimum hold looks
+// like any other owner. That owner is alone, has one hold, and is no reader. Otherwise a long TTL
+// says nothing about a holder: readers share their TTL, and a writer's re-entries add up.
+func (d *Details) isLeftToExpire(watchdogTimeout time.Duration) bool {
+	if len(d.Holders) != 1 || d.Kind == Read || d.Kind == Grouped {
+		return false
+	}
+	return d.Holders[0].Gone && d.Holders[0].Count == 1 && time.Duration(d.TTL) > watchdogTimeout
+}
+
 // Inspect reads the details of one lock. name is the key in Redis.
 func (s *Servers) Inspect(ctx context.Context, name string) (Details, error) {
 	return s.inspect(ctx, name, 0)
@@ -115,6 +128,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	}
 	d.others = clients.Others
 	clients.markGone(&d.Lock)
+	d.LeftToExpire = d.isLeftToExpire(s.Config.LockWatchdogTimeout)
 	if clients.Complete {
 		d.Hints = slices.Concat(goneHints(&d), noJavaHint(&d), d.Hints, javaHints(&d))
 	}

@@ -89,7 +89,9 @@ func (t *details) addOwners(d *locks.Details) {
 		if h.Ticket {
 			what += ", by a ticket"
 		}
-		if h.Gone {
+		if d.LeftToExpire {
+			what += ", left to expire"
+		} else if h.Gone {
 			what += ", not connected"
 		}
 		t.addOwner("holder", h.Owner, h.Client, what)
