@@ -21,7 +21,8 @@
 //
 // Use [Run] for most work: its error says only what became of the work. Use [Do] if you must also
 // know whether Redis has confirmed the release. To skip the work if the lock is busy, pass
-// [WithWait] with 0. The manual has programs for [everyday tasks], such as a cron job or a cache.
+// [WithWait] with 0. Package periodic runs a cron job once for each due time, and package flight
+// builds a missing cache entry once. The manual has programs for these and other [everyday tasks].
 //
 // To stop a service, call [Client.Drain], which lets running work finish. Call [Client.Shutdown]
 // instead if that work must take no further locks. Always call [Client.Close] last, because Close

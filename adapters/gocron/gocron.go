@@ -1,6 +1,8 @@
 // Package gocron lets the schedulers of several processes share their jobs, with
 // github.com/go-co-op/gocron/v2. Java services can take part with Redisson's getLock.
 //
+// For a new job, prefer Redlatch's package periodic, which needs no minimum hold to be chosen.
+//
 // With a [Locker], each run of a CronJob is done by whoever gets its lock. Give each job its own
 // Locker, with a minimum hold of half the job's shortest interval:
 //

@@ -33,12 +33,12 @@ func leadWithGauge(ctx context.Context, client *redlatch.Client, registry *prome
 	return err
 }
 
-// leaderRule returns the manual's alerting rule.
-func leaderRule(t *testing.T) string {
+// ruleUnder returns the alerting rule under a heading of the manual's recipes.
+func ruleUnder(t *testing.T, heading string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/recipes.md")
 	require.NoError(t, err)
-	block := regexp.MustCompile("(?s)### Who leads.*?```yaml\n(.*?)\n```").FindSubmatch(page)
+	block := regexp.MustCompile("(?s)# " + heading + "\n.*?```yaml\n(.*?)\n```").FindSubmatch(page)
 	require.NotNil(t, block)
 	return string(block[1])
 }
@@ -80,7 +80,7 @@ func TestGaugeOfTheManualShowsWhoLeads(t *testing.T) {
 func TestRuleOfTheManualFiresOnlyWithoutALeader(t *testing.T) {
 	t.Parallel()
 	var test strings.Builder
-	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 15s\ntests:", tempFile(t, leaderRule(t)))
+	fmt.Fprintf(&test, "rule_files: [%q]\nevaluation_interval: 15s\ntests:", tempFile(t, ruleUnder(t, "Who leads")))
 	const silent, fires = "[]", "[{}]"
 	for name, c := range map[string]struct{ first, second, alerts string }{
 		"a steady leader":            {"1x40", "0x40", silent},

@@ -35,6 +35,7 @@ var modules = []module{
 	}},
 	{"observe/prometheus", "prometheus.NewGauge", []string{
 		"github.com/prometheus/client_golang/prometheus", "github.com/redlatch/redlatch/leader",
+		"github.com/redlatch/redlatch/periodic",
 	}},
 	{"observe/prometheus", "prometheus.", []string{"github.com/redlatch/redlatch/observe/prometheus"}},
 	{"observe/otel", "otel.", []string{"github.com/redlatch/redlatch/observe/otel"}},
@@ -44,6 +45,7 @@ var modules = []module{
 	{"adapters/goredis", "goredis.", []string{
 		"github.com/redlatch/redlatch/adapters/goredis", "redis github.com/redis/go-redis/v9",
 	}},
+	{"test/thirdparty", "cron.ParseStandard", []string{"cron github.com/robfig/cron/v3", "github.com/redlatch/redlatch/periodic"}},
 	{"test/thirdparty", "*gin.Context", []string{"github.com/gin-gonic/gin"}},
 	{"test/thirdparty", "func sellWith", []string{
 		"github.com/redlatch/redlatch/adapters/gormgate", "gorm.io/gorm",

@@ -15,7 +15,8 @@ import (
 var (
 	// literalName finds the start of a name that Go, Java or a shell gives as a literal. It leaves
 	// out maplock, whose name is that of Java's map.
-	literalName = regexp.MustCompile(`(?m)\b(?:(?:rlock|fairlock|rwlock|fencedlock|grouped|semaphore|countdown)\.New\w*\([\w.()]+, "|` +
+	literalName = regexp.MustCompile(`(?m)\b(?:(?:rlock|fairlock|rwlock|fencedlock|grouped|semaphore|countdown|periodic|flight)` +
+		`\.New\w*(?:\[\w+\])?\([\w.()]+, "|` +
 		`client\.get\w*(?:Lock|Semaphore|Latch)\("|redlatch (?:run|acquire) )(\w[^"\s]*)`)
 	// pasted are the Go and Java files whose programs users copy. Of the other files, they copy
 	// only the code in comments.

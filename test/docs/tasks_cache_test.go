@@ -9,33 +9,33 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/singleflight"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/flight"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
-// prices is a cache that the pods share, and how they rebuild its only entry.
-type prices struct {
+// priceList is a cache that the pods share, and how they rebuild its only entry.
+type priceList struct {
 	memory
 	rebuild counted
 	build   func(context.Context) (string, error)
-	groups  map[*redlatch.Client]*singleflight.Group
+	groups  map[*redlatch.Client]*flight.Group[string]
 }
 
-func newPrices(p pods, rebuild time.Duration) *prices {
-	c := &prices{rebuild: counted{takes: rebuild}, groups: make(map[*redlatch.Client]*singleflight.Group)}
+func newPriceList(p pods, rebuild time.Duration) *priceList {
+	c := &priceList{rebuild: counted{takes: rebuild}, groups: make(map[*redlatch.Client]*flight.Group[string])}
 	c.build = c.rebuild.result
 	for _, client := range p.clients {
-		c.groups[client] = new(singleflight.Group)
+		c.groups[client] = newPrices(client)
 	}
 	return c
 }
 
-func (c *prices) read(ctx context.Context, client *redlatch.Client) (string, error) {
-	return cached(ctx, client, c.groups[client], c, "prices", c.build)
+func (c *priceList) read(ctx context.Context, client *redlatch.Client) (string, error) {
+	return price(ctx, c.groups[client], c, "tea", c.build)
 }
 
 func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
@@ -51,7 +51,7 @@ func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withPods(t, func(t *testing.T, p pods) {
-				cache := newPrices(p, c.rebuild)
+				cache := newPriceList(p, c.rebuild)
 				cache.latency = c.latency
 				cache.build = func(ctx context.Context) (string, error) {
 					value, err := cache.rebuild.result(ctx)
@@ -85,7 +85,7 @@ func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
 func TestTask_CrowdIsServedSoonAfterTheRebuild(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		const callers = 200 // one at a time, they would read the cache for 5 s
-		cache := newPrices(p, 200*time.Millisecond)
+		cache := newPriceList(p, 200*time.Millisecond)
 		cache.latency = 25 * time.Millisecond
 		errs := p.together(callers, func(_ int, c *redlatch.Client) error {
 			_, err := cache.read(within(t, time.Second/2), c)
@@ -98,7 +98,7 @@ func TestTask_CrowdIsServedSoonAfterTheRebuild(t *testing.T) {
 
 func TestTask_RebuildOutlivesItsCaller(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		cache := newPrices(p, 3*time.Second)
+		cache := newPriceList(p, 3*time.Second)
 		errs := p.together(6, func(i int, c *redlatch.Client) error {
 			time.Sleep(time.Duration(i) * time.Millisecond)
 			_, err := cache.read(within(t, time.Second+time.Duration(i)*time.Minute), c)
@@ -117,7 +117,7 @@ func TestTask_CacheFailsNoCallerInAShortOutage(t *testing.T) {
 				time.AfterFunc(begins, begin)
 				time.AfterFunc(begins+lasts, end)
 				time.Sleep(time.Millisecond)
-				cache := newPrices(p, 3*time.Second)
+				cache := newPriceList(p, 3*time.Second)
 				errs := p.together(60, func(_ int, c *redlatch.Client) error {
 					_, err := cache.read(t.Context(), c)
 					return err
@@ -131,7 +131,7 @@ func TestTask_CacheFailsNoCallerInAShortOutage(t *testing.T) {
 
 func TestTask_NextPodRebuildsAfterACrash(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		cache := newPrices(p, 5*time.Second)
+		cache, began := newPriceList(p, 5*time.Second), time.Now()
 		time.AfterFunc(time.Second, func() { p.crash(p.clients[0]) })
 		errs := p.together(3, func(i int, c *redlatch.Client) error {
 			time.Sleep(time.Duration(i) * time.Millisecond)
@@ -141,12 +141,41 @@ func TestTask_NextPodRebuildsAfterACrash(t *testing.T) {
 		require.ErrorIs(t, errs[0], redlatch.ErrLost)
 		require.Equal(t, make([]error, 2), errs[1:])
 		require.EqualValues(t, 2, cache.rebuild.runs.Load())
+		require.Less(t, time.Since(began), 30*time.Second+cache.rebuild.takes+time.Second)
+	})
+}
+
+func TestTask_NoBuildFromOldDataOutlivesAnInvalidation(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPriceList(p, 5*time.Second)
+		go func() { _, _ = cache.read(t.Context(), p.clients[0]) }()
+		time.Sleep(time.Second)
+		require.NoError(t, invalidate(t.Context(), cache.groups[p.clients[1]], cache, "tea"))
+		time.Sleep(time.Minute)
+		value, err := cache.read(t.Context(), p.clients[0])
+		require.NoError(t, err)
+		require.Equal(t, "run 2", value)
+	})
+}
+
+func TestTask_BuildInAGoroutineOutlivesTheRequestThatGotTheOldValue(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPriceList(p, 5*time.Second)
+		ctx, answered := context.WithCancel(t.Context())
+		answered()
+		for _, client := range p.clients {
+			go func() { _, _ = cache.read(context.WithoutCancel(ctx), client) }()
+		}
+		time.Sleep(time.Minute)
+		value, _, err := cache.Get(t.Context(), "tea")
+		require.NoError(t, err)
+		require.Equal(t, "run 1", value)
 	})
 }
 
 func TestTask_PanicInARebuildIsAnError(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		cache := newPrices(p, time.Second)
+		cache := newPriceList(p, time.Second)
 		cache.build = func(context.Context) (string, error) { panic("a bug") }
 		_, err := cache.read(t.Context(), p.clients[0])
 		require.ErrorContains(t, err, "panic: a bug")
@@ -162,7 +191,7 @@ func TestTask_AnyKeyWorksOnACluster(t *testing.T) {
 		client := fixture.Client(t, config.Config{Servers: redistest.StartCluster(t, redistest.WithReplicas(0)).Servers()}, nil)
 		work := &counted{}
 		for _, key := range []string{`search:{"q":{}}`, "search:{}", "}{", "{a}{b}", "GET /a?b=%7B"} {
-			_, err := cached(t.Context(), client, new(singleflight.Group), &memory{}, key, work.result)
+			_, err := price(t.Context(), newPrices(client), &memory{}, key, work.result)
 			require.NoError(t, err, key)
 			_, _, err = payOnce(t.Context(), client, &memory{}, "ann", key, work.result)
 			require.NoError(t, err, key)

@@ -5,17 +5,16 @@ package docs_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/url"
 	"time"
 
-	"golang.org/x/sync/singleflight"
-
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/flight"
 	"github.com/redlatch/redlatch/leader"
+	"github.com/redlatch/redlatch/periodic"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -27,72 +26,41 @@ func runOrSkip(ctx context.Context, client *redlatch.Client, name string, job fu
 	return err
 }
 
-func oncePerInterval(ctx context.Context, client *redlatch.Client, name string, due time.Time,
-	interval time.Duration, job func(context.Context) error,
-) error {
-	start := due.UTC().Truncate(interval).Format(time.RFC3339Nano)
-	lock := rlock.New(client, "lock:job:"+name+":"+start)
-	giveUp := time.Now().Add(min(interval/2, time.Minute))
-	for {
-		err := redlatch.Run(ctx, lock, job, redlatch.WithWait(0), redlatch.WithMinHold(2*interval))
-		redisFails := errors.Is(err, redlatch.ErrUnavailable) || errors.Is(err, redlatch.ErrNotReplicated)
-		switch {
-		case !errors.Is(err, redlatch.ErrNotStarted):
-			return err // this pod has run the job
-		case errors.Is(err, redlatch.ErrNotAcquired):
-			return nil // another pod is running the job, or has run it
-		case !redisFails || time.Now().After(giveUp):
-			return err
-		}
-		time.Sleep(time.Second)
-	}
+func reportHourly(ctx context.Context, client *redlatch.Client, report func(context.Context) error) error {
+	job := periodic.New(client, "lock:job:report", periodic.Every(time.Hour))
+	return job.Run(ctx, report) // until ctx ends or the client drains
 }
 
-type Store interface { // your cache or database
+type Cache interface { // shared by all pods
 	Get(ctx context.Context, key string) (value string, found bool, err error)
 	Set(ctx context.Context, key, value string) error
+	Delete(ctx context.Context, key string) error
 }
 
-func cached(ctx context.Context, client *redlatch.Client, rebuilds *singleflight.Group,
-	cache Store, key string, build func(context.Context) (string, error),
+func newPrices(client *redlatch.Client) *flight.Group[string] { // once in each pod
+	return flight.NewGroup[string](client, "lock:price:", time.Minute) // limits the wait, and then the build
+}
+
+func price(ctx context.Context, prices *flight.Group[string], cache Cache, sku string,
+	load func(context.Context) (string, error),
 ) (string, error) {
-	if value, found, err := cache.Get(ctx, key); found || err != nil {
-		return value, err
-	}
-	done := rebuilds.DoChan(key, func() (any, error) {
-		// The rebuild goes on if this caller leaves, because other callers wait for it.
-		return rebuildEntry(context.WithoutCancel(ctx), client, cache, key, build)
+	get := func(ctx context.Context) (string, bool, error) { return cache.Get(ctx, sku) }
+	return prices.Do(ctx, sku, get, func(ctx context.Context) (string, error) {
+		value, err := load(ctx)
+		if err != nil {
+			return "", err
+		}
+		return value, cache.Set(ctx, sku, value)
 	})
-	select {
-	case result := <-done:
-		return result.Val.(string), result.Err
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
 }
 
-func rebuildEntry(ctx context.Context, client *redlatch.Client,
-	cache Store, key string, build func(context.Context) (string, error),
-) (value string, err error) {
-	defer func() {
-		if reason := recover(); reason != nil { // in DoChan, a panic would crash the pod
-			err = fmt.Errorf("rebuilding %q: panic: %v", key, reason)
-		}
-	}()
-	lock := rlock.New(client, "lock:rebuild:"+url.QueryEscape(key)) // a cluster refuses some braces
-	err = redlatch.Run(ctx, lock, func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute) // starts after the wait
-		defer cancel()
-		var found bool
-		if value, found, err = cache.Get(ctx, key); found || err != nil {
-			return err // if found, another pod has rebuilt the entry
-		}
-		if value, err = build(ctx); err != nil {
-			return err
-		}
-		return cache.Set(ctx, key, value)
-	}, redlatch.WithWait(time.Minute))
-	return value, err
+func invalidate(ctx context.Context, prices *flight.Group[string], cache Cache, sku string) error {
+	return redlatch.Run(ctx, prices.Locker(sku), func(ctx context.Context) error { return cache.Delete(ctx, sku) })
+}
+
+type Store interface { // your database
+	Get(ctx context.Context, key string) (value string, found bool, err error)
+	Set(ctx context.Context, key, value string) error
 }
 
 func payOnce(ctx context.Context, client *redlatch.Client, results Store, customer, key string,

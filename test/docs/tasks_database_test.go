@@ -22,7 +22,7 @@ func hangUntil(ctx context.Context, recovery time.Time) error {
 func TestTask_CacheFillsAfterTheDatabaseHung(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		const rebuild = 40 * time.Second
-		cache, recovery := newPrices(p, rebuild), time.Now().Add(70*time.Second)
+		cache, recovery := newPriceList(p, rebuild), time.Now().Add(70*time.Second)
 		cache.build = func(ctx context.Context) (string, error) {
 			if err := hangUntil(ctx, recovery); err != nil {
 				return "", err
@@ -46,7 +46,7 @@ func TestTask_CacheFillsAfterTheDatabaseHung(t *testing.T) {
 
 func TestTask_WaitAndRebuildEachEndAfterAMinute(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		cache := newPrices(p, time.Hour)
+		cache := newPriceList(p, time.Hour)
 		failsWith := func(want error) {
 			began := time.Now()
 			_, err := cache.read(within(t, 2*time.Minute), p.clients[0])
@@ -54,7 +54,7 @@ func TestTask_WaitAndRebuildEachEndAfterAMinute(t *testing.T) {
 			require.InDelta(t, 60, time.Since(began).Seconds(), 1)
 		}
 		failsWith(context.DeadlineExceeded)
-		redlatchtest.Hold(t, rlock.New(p.clients[1], "lock:rebuild:prices"))
+		redlatchtest.Hold(t, rlock.New(p.clients[1], "lock:price:tea"))
 		failsWith(redlatch.ErrNotAcquired)
 	})
 }

@@ -2,7 +2,6 @@ package docs_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -113,7 +112,7 @@ func (c *counted) result(ctx context.Context) (string, error) {
 	return fmt.Sprint("run ", c.runs.Load()), nil
 }
 
-// memory is a Store whose replies take some time.
+// memory is a Store and a Cache whose replies take some time.
 type memory struct {
 	latency time.Duration
 	values  sync.Map
@@ -133,6 +132,11 @@ func (m *memory) Set(ctx context.Context, key, value string) error {
 	return ctx.Err()
 }
 
+func (m *memory) Delete(_ context.Context, key string) error {
+	m.values.Delete(key)
+	return nil
+}
+
 func TestTask_BusyJobIsSkipped(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		job := &counted{takes: time.Minute}
@@ -145,137 +149,13 @@ func TestTask_BusyJobIsSkipped(t *testing.T) {
 }
 
 func TestTask_OnlyABusyJobCountsAsSkipped(t *testing.T) {
-	for name, run := range map[string]func(context.Context, *redlatch.Client, task) error{
-		"skip": func(ctx context.Context, c *redlatch.Client, job task) error { return runOrSkip(ctx, c, "report", job) },
-		"interval": func(ctx context.Context, c *redlatch.Client, job task) error {
-			return oncePerInterval(ctx, c, "report", time.Now(), time.Minute, job)
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPods(t, func(t *testing.T, p pods) {
-				redlatchtest.Hold(t, rlock.New(p.clients[1], "inner"))
-				require.ErrorIs(t, run(t.Context(), p.clients[0], func(ctx context.Context) error {
-					return redlatch.Run(ctx, rlock.New(p.clients[0], "inner"), succeeds, redlatch.WithWait(0))
-				}), redlatch.ErrNotAcquired)
-				p.Down()
-				require.ErrorIs(t, run(t.Context(), p.clients[0], succeeds), redlatch.ErrUnavailable)
-			})
-		})
-	}
-}
-
-func TestTask_JobRunsOncePerIntervalWhateverTheClocksSay(t *testing.T) {
-	type pod struct{ behind, calledAt time.Duration } // calledAt is by the pod's own clock
-	for name, fleet := range map[string][3]pod{
-		"equal clocks":   {},
-		"seconds apart":  {{}, {behind: 2 * time.Second}, {behind: 7 * time.Second}},
-		"a minute apart": {{}, {behind: 30 * time.Second}, {behind: time.Minute}},
-		"tickers":        {{}, {calledAt: 31 * time.Second}, {behind: time.Minute, calledAt: 59 * time.Second}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPods(t, func(t *testing.T, p pods) {
-				var runs [5]atomic.Int32
-				errs := p.together(3, func(i int, c *redlatch.Client) (err error) {
-					zone := time.FixedZone("", i*1800)
-					time.Sleep(fleet[i].behind + fleet[i].calledAt)
-					for minute := range runs {
-						now := time.Now().Add(-fleet[i].behind).In(zone)
-						err = errors.Join(err, oncePerInterval(t.Context(), c, "report", now, time.Minute, func(context.Context) error {
-							runs[minute].Add(1)
-							return nil
-						}))
-						time.Sleep(time.Minute)
-					}
-					return err
-				})
-				require.Equal(t, make([]error, 3), errs)
-				for minute := range runs {
-					require.EqualValues(t, 1, runs[minute].Load(), "minute %d", minute)
-				}
-				time.Sleep(3 * time.Minute)
-				require.Empty(t, p.Keys())
-			})
-		})
-	}
-}
-
-func TestTask_CrashedOrFailedJobCostsOnlyItsOwnInterval(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		tick := func(pod int, job task) error {
-			return oncePerInterval(t.Context(), p.clients[pod], "report", time.Now(), time.Minute, job)
-		}
-		go func() { _ = tick(0, overruns) }()
-		time.Sleep(5 * time.Second)
-		p.crash(p.clients[0])
-		time.Sleep(50 * time.Second) // longer than a lease
-		require.NoError(t, tick(1, fails), "the crashed run was repeated")
-		time.Sleep(5 * time.Second)
-		require.ErrorIs(t, tick(1, fails), errJob)
-		require.NoError(t, tick(2, fails), "the failed run was repeated")
-	})
-}
-
-func TestTask_JobRunsOnceIfRedisIsAwayWhenItIsDue(t *testing.T) {
-	for _, away := range []time.Duration{200 * time.Millisecond, 3500 * time.Millisecond, 40 * time.Second} {
-		eachOutage(t, away.String(), func(t *testing.T, p pods, begin, end func()) {
-			for tick := range 3 {
-				due, job := time.Now(), &counted{takes: 5 * time.Minute}
-				begin()
-				time.AfterFunc(away, end)
-				var skipped atomic.Int32
-				errs := p.together(6, func(_ int, c *redlatch.Client) error {
-					err := oncePerInterval(t.Context(), c, "report", due, 10*time.Minute, job.run)
-					if time.Since(due) < away+10*time.Second {
-						skipped.Add(1)
-					}
-					return err
-				})
-				require.Equal(t, make([]error, 6), errs)
-				require.EqualValues(t, 1, job.runs.Load(), "tick %d", tick)
-				require.EqualValues(t, 5, skipped.Load(), "the other pods do not wait for the job")
-				time.Sleep(time.Until(due.Add(10 * time.Minute)))
-			}
-		})
-	}
-}
-
-func TestTask_JobIsGivenUpInTime(t *testing.T) {
-	for name, c := range map[string]struct {
-		interval, within time.Duration
-		end              func(*redlatch.Client, context.CancelFunc)
-		want             error
-	}{
-		"a long interval":  {time.Hour, 65 * time.Second, func(*redlatch.Client, context.CancelFunc) {}, redlatch.ErrUnavailable},
-		"a short interval": {10 * time.Second, 10 * time.Second, func(*redlatch.Client, context.CancelFunc) {}, redlatch.ErrUnavailable},
-		"the caller stops": {time.Hour, 5 * time.Second, func(_ *redlatch.Client, cancel context.CancelFunc) { cancel() }, context.Canceled},
-		"the client stops": {time.Hour, 5 * time.Second, func(c *redlatch.Client, _ context.CancelFunc) { _ = c.Close() }, redlatch.ErrClosed},
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPods(t, func(t *testing.T, p pods) {
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				p.Down()
-				time.AfterFunc(2500*time.Millisecond, func() { c.end(p.clients[0], cancel) })
-				due := time.Now()
-				require.ErrorIs(t, oncePerInterval(ctx, p.clients[0], "report", due, c.interval, fails), c.want)
-				require.Less(t, time.Since(due), c.within)
-			})
-		})
-	}
-}
-
-func TestTask_SlowJobSkipsTheNextRunInsideRunOrSkip(t *testing.T) {
-	withPods(t, func(t *testing.T, p pods) {
-		job := &counted{takes: 90 * time.Second}
-		errs := p.together(3, func(minute int, c *redlatch.Client) error {
-			time.Sleep(time.Duration(minute) * time.Minute)
-			return oncePerInterval(t.Context(), c, "report", time.Now(), time.Minute, func(ctx context.Context) error {
-				return runOrSkip(ctx, c, "report", job.run)
-			})
-		})
-		require.Equal(t, make([]error, 3), errs)
-		require.EqualValues(t, 2, job.runs.Load())
-		require.Zero(t, job.overlaps.Load())
+		redlatchtest.Hold(t, rlock.New(p.clients[1], "inner"))
+		require.ErrorIs(t, runOrSkip(t.Context(), p.clients[0], "report", func(ctx context.Context) error {
+			return redlatch.Run(ctx, rlock.New(p.clients[0], "inner"), succeeds, redlatch.WithWait(0))
+		}), redlatch.ErrNotAcquired)
+		p.Down()
+		require.ErrorIs(t, runOrSkip(t.Context(), p.clients[0], "report", succeeds), redlatch.ErrUnavailable)
 	})
 }
 
