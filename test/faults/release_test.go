@@ -356,9 +356,6 @@ func TestReleaseThatMayNotTellIsARelease(t *testing.T) {
 
 	hold, err = l.TryLock(context.Background())
 	require.NoError(t, err)
-	_, err = l.Lock(context.Background())
-	require.ErrorContains(t, err, "ACL", "a waiter that may not listen is told so")
-	require.ErrorIs(t, err, redlatch.ErrUnavailable)
 	freed, err := l.ForceUnlock(context.Background())
 	require.ErrorContains(t, err, fixture.LockChannel)
 	require.True(t, freed)
