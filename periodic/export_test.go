@@ -1,0 +1,3 @@
+package periodic
+
+var Latest = latest
