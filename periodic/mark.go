@@ -54,7 +54,8 @@ type marks struct {
 func (r *run) readMarks(ctx context.Context) (m marks, err error) {
 	final, err := r.mark(r.due, r.attempts).Inspect(ctx)
 	if len(final.Holders) > 0 {
-		m.busy = final.Holders[0].Note != ""
+		// The note of a crashed process can expire before its guard. A mark that is set lasts longer.
+		m.busy = final.Holders[0].Note != "" || final.TTL < min(time.Until(r.next), clockTolerance)
 		m.final = !m.busy
 	}
 	// While a run is under way, a process that knows of that run needs no count.

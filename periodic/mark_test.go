@@ -39,6 +39,23 @@ func TestMarkWithoutAReplyCostsNoRun(t *testing.T) {
 	}
 }
 
+// A note is renewed by a request of its own, which a crash can cut off. The note then expires
+// before its lock.
+func TestCrashedRunIsRepeatedAlthoughItsNoteExpiresFirst(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		const notes = "redisson_unlock_latch:{" + name + ":2000-01-01T00:05:00Z}:notes"
+		f.work = takes(time.Minute)
+		p := f.start(1, periodic.WithAttempts(2))
+		at(time.Second)
+		f.crash(p)
+		require.Contains(t, f.Keys(), notes)
+		f.Lose(notes)
+		f.start(1, periodic.WithAttempts(2))
+		at(2 * time.Minute)
+		f.requireRuns("00:05 interrupted", "00:05 finished")
+	})
+}
+
 // Processes of other releases must find these names.
 func TestMarksAreNamedByTheDueTimeInUTCAndOutlastTheNextByTenMinutes(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
