@@ -43,6 +43,9 @@ func (r *run) attempt(ctx context.Context) error {
 	if a.outcome != repeatable {
 		r.advance(stateOver)
 	}
+	if a.outcome == unrecorded { // not under the job's lock, whose loss meanwhile would fail the run
+		_ = a.record() // keepRecording tries again
+	}
 	r.report(Result{Due: r.due, Ran: true, Err: err})
 	a.reportSkipped()
 	a.keepRecording(ctx)
@@ -63,7 +66,7 @@ func (a *attempt) underLock(ctx context.Context) error {
 		a.heldUntil = timeOfDay()
 	}
 	if interrupted := err != nil && ctx.Err() != nil; a.outcome == repeatable && !interrupted {
-		_ = a.record() // keepRecording tries again
+		a.outcome = unrecorded
 	}
 	return err
 }
@@ -90,7 +93,6 @@ func (a *attempt) begin(ctx context.Context) error {
 // record sets the final mark after the work has finished, also if the work's context is done.
 func (a *attempt) record() error {
 	err := a.setMark(context.WithoutCancel(a.guard.Context()), a.attempts)
-	a.outcome = unrecorded
 	if err == nil {
 		a.outcome = recorded
 	}

@@ -165,6 +165,18 @@ func TestRunThatFinishesDuringAnOutageIsASuccessAndIsNotRepeated(t *testing.T) {
 	}
 }
 
+func TestRunIsASuccessAlthoughItsLeaseEndsWhileItsEndIsRecorded(t *testing.T) {
+	withFleet(t, func(_ *testing.T, f *fleet) {
+		f.config.LockWatchdogTimeout = 2 * time.Second // shorter than the wait for a reply
+		f.start(1, periodic.WithAttempts(3))
+		at(900 * ms)
+		time.AfterFunc(10*time.Second, outages["frozen"](f))
+		at(lease)
+		f.requireRuns("00:05 finished")
+		f.requireReports("00:05 succeeded")
+	})
+}
+
 func TestOutageAtTheEndOfARunDoesNotKeepTheNextRunFromBeginning(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f *fleet) {
 		f.start(1, periodic.WithAttempts(3))
