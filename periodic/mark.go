@@ -62,6 +62,7 @@ func (r *run) readMarks(ctx context.Context) (m marks, err error) {
 	if err != nil || m.final || m.busy && r.state == stateBegun {
 		return m, err
 	}
+	// An unsettled mark counts here, because its process may have crashed and never settle it.
 	for ; m.begun < r.attempts-1; m.begun++ {
 		if set, err := r.mark(r.due, m.begun+1).IsLocked(ctx); !set {
 			return m, err

@@ -46,8 +46,8 @@ func WithMaxDelay(d time.Duration) Option {
 // ends the run, also an error.
 //
 // With n above 1, the work must be safe to repeat: a finished run is repeated too if its process
-// crashes or loses Redis before it has recorded the end. During a run, each other process asks
-// Redis every few seconds.
+// crashes or loses Redis before it has recorded the end. A crash or a lost reply just before the
+// work can use up an attempt. During a run, each other process asks Redis every few seconds.
 func WithAttempts(n int) Option {
 	return func(o *options) {
 		if n < 1 {
