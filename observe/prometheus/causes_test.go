@@ -72,6 +72,9 @@ var situations = []struct {
 	{"peak at one lock", healthy, someUses, func(s *service) { s.name = "shop"; s.work = 100 * ms; peak(s) }},
 	{"planned failover", healthy, someUses + "permit/TryLock", failOver},
 	{"requests always in flight", healthy, "plain/deadline", func(s *service) { s.relay.RoundTrip(250 * ms); s.perSecond.Store(25) }},
+	{"job with one attempt", healthy, "periodic", scheduledJob(1)},
+	{"job with three attempts", healthy, "periodic", scheduledJob(3)},
+	{"cache that is rebuilt", healthy, "flight", cache},
 }
 
 func shedNever(s *service) { s.cfg.LoadShedding = config.ShedNever }

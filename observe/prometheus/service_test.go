@@ -35,6 +35,7 @@ type service struct {
 	limitedBy      string
 	patience, work time.Duration
 	perSecond      atomic.Int64
+	program        func(*redlatch.Client) // if not nil, runs in place of the calls
 
 	running       sync.WaitGroup
 	log           fixture.LogBuffer
@@ -64,6 +65,10 @@ func (s *service) record() (scrapes recording) {
 	m.Watch(c)
 	random := rand.New(rand.NewPCG(seed.Of(s.t), 1))
 	s.running.Go(func() {
+		if s.program != nil {
+			s.program(c)
+			return
+		}
 		for s.life.Err() == nil {
 			s.running.Go(func() { s.call(c) })
 			time.Sleep(time.Duration(random.ExpFloat64() * float64(time.Second) / float64(s.perSecond.Load())))
