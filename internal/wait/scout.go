@@ -24,8 +24,11 @@ type readerGroup[C Call] struct {
 	askedAt clock.Instant
 }
 
-// followsLocked reports whether an older reader makes the timed attempts for w.
-func (w *Waiter[C]) followsLocked() bool { return w.group != nil && w.group.readers[0] != w }
+// followsLocked reports whether an older reader makes the timed attempts for w. A refusal behind an
+// orphaned grant is no evidence of another owner, so such a reader polls until it has its own.
+func (w *Waiter[C]) followsLocked() bool {
+	return w.group != nil && w.group.readers[0] != w && !w.behindOrphan()
+}
 
 func (w *Waiter[C]) scoutsLocked() bool { return w.group != nil && w.group.readers[0] == w }
 
