@@ -79,6 +79,31 @@ func TestRenewalThatArrivesLateDoesNotShortenTheLease(t *testing.T) {
 	})
 }
 
+// A tombstone lasts 2 minutes. The manual names a later arrival as a way to two owners.
+func TestExtendIsBlockedOnlyWithinTwoMinutes(t *testing.T) {
+	t.Parallel()
+	for late, twoOwners := range map[time.Duration]bool{115 * time.Second: false, 130 * time.Second: true} {
+		t.Run(late.String(), func(t *testing.T) {
+			fixture.Virtual(t, func(t *testing.T) {
+				r := fixture.New(t, fixture.Watchdog(time.Hour))
+				hold := r.Take(r.Lock())
+				extend := delayed(r, redistest.SendsScript("4321"), func() { _ = hold.Extend(t.Context(), 4321*time.Millisecond) })
+				require.NoError(t, hold.Extend(t.Context(), time.Hour))
+				time.Sleep(late)
+				r.Server.Do(r, extend...)
+				time.Sleep(5 * time.Second)
+				require.NoError(t, hold.Err())
+				_, err := r.OtherLock().TryLock(t.Context())
+				if twoOwners {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+				}
+			})
+		})
+	}
+}
+
 func TestReleaseThatArrivesLateDoesNotFreeTheNextHoldOfItsOwner(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
