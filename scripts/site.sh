@@ -30,4 +30,11 @@ done
 rm -rf "$out"
 cp -r "$source/en/site" "$out"
 cp -r "$source/zh-CN/site" "$out/zh-CN"
+
+# Without its own copy of Mermaid, a page with a diagram would fetch Mermaid from another host.
+pages_with() { grep -rlF --include='*.html' "$1" "$out" | sort; }
+if ! diff <(pages_with 'class="mermaid"') <(pages_with mermaid.min.js); then
+  echo "docs: exactly the pages with a diagram must load Mermaid" >&2
+  exit 1
+fi
 echo "docs: open $out/index.html; for the search: python3 -m http.server --directory $out"

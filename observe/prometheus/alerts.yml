@@ -163,7 +163,7 @@ groups:
           summary: "{{ $labels.job }} wants a lock more often than the lock can serve"
           description: >-
             The log has a line "a lock is wanted more often than it can serve" with its name, once an hour.
-            Shorten the work under the lock, or split its name: see docs/which-lock.md#a-lock-that-is-wanted-too-often.
+            Shorten the work under the lock, or split its name: see docs/busy-locks.md.
 
       # Over 5 % of the calls time out without seeing a release, or no call succeeds at all. A bare
       # semaphore and a countdown latch have no holder that could be stuck.

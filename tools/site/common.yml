@@ -26,7 +26,6 @@ extra:
 plugins:
   - search
 
-extra_javascript: [assets/mermaid.min.js]
 extra_css: [assets/site.css]
 
 markdown_extensions:

@@ -16,6 +16,7 @@ nav:
       - tasks.md
       - which-lock.md
       - habits.md
+      - how-it-works.md
   - Build a service:
       - connecting.md
       - http-service.md
@@ -41,13 +42,13 @@ nav:
       - managed-services.md
       - upgrading.md
       - troubleshooting.md
+      - busy-locks.md
       - two-owners.md
       - tool.md
   - Reference:
       - settings.md
       - guarantees.md
       - edge-cases.md
-      - how-it-works.md
       - benchmarks.md
       - older-releases.md
   - For contributors:

@@ -9,6 +9,7 @@ The documents are written for GitHub. This changes what is different on a site:
 - Lists are indented by four spaces, and a "|" in the code of a table has no backslash, as the
   generator's Markdown wants it.
 - The search leaves out the pages for contributors, which would rank above the users' answers.
+- A page with a diagram loads Mermaid, which is too large for the other pages.
 """
 
 import posixpath
@@ -23,6 +24,7 @@ HOMES = {"docs/zh-CN": "README.zh-CN.md", "docs": "README.md"}  # of each site, 
 LINK = re.compile(r"\]\((?!\w+:|#)([^)#\s]+)(#[^)\s]*)?\)")
 CODE = re.compile(r"`[^`]+`")
 UNSEARCHED = "---\nsearch: {exclude: true}\n---\n\n"
+MERMAID = '\n<script src="{}/mermaid.min.js"></script>\n'
 
 broken = []
 
@@ -40,6 +42,8 @@ def main():
             text = (ROOT / source).read_text(encoding="utf-8")
             if page.startswith("contributing/"):
                 text = UNSEARCHED + text
+            if "```mermaid" in text:
+                text += MERMAID.format(posixpath.relpath("assets", posixpath.dirname(page) or "."))
             (out / page).write_text(convert(text, source, folder), encoding="utf-8")
         settings = (ROOT / f"tools/site/{name}.yml").read_text(encoding="utf-8")
         (target / name / "mkdocs.yml").write_text(complete(settings, pages), encoding="utf-8")
