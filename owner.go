@@ -46,7 +46,8 @@ func WithOwner(ctx context.Context, o Owner) context.Context {
 // WithThreadID returns a child of ctx whose calls act for the owner with that number, on all locks,
 // as Redisson's methods with a threadId parameter do. The caller must keep it unique within the
 // client: two tasks with one number enter each other's locks. Numbers from 1<<62 up to 1<<62 +
-// 1<<56 belong to fresh owners, and are refused when the lock is taken.
+// 1<<56 belong to fresh owners, and are refused when the lock is taken. That is one random number
+// in 256, so do not draw a number for each call: a call gets a fresh owner without WithThreadID.
 func WithThreadID(ctx context.Context, thread int64) context.Context {
 	return ownership.WithOwner(ctx, ownership.Owner{Thread: thread}, ownership.CheckThread(thread))
 }

@@ -68,7 +68,8 @@ func (o Owner) Past() (past Owner, fresh bool) {
 // CheckThread refuses thread ids that a fresh owner could have.
 func CheckThread(thread int64) error {
 	if thread >= firstFresh && thread < firstFresh+freshRange {
-		return fmt.Errorf("thread id %d is in the range %d … %d, which is reserved for fresh owners; use another one",
+		return fmt.Errorf("thread id %d is in the range %d … %d, which is reserved for fresh owners; "+
+			"use another one, or leave out WithThreadID if you draw a random id for each call",
 			thread, firstFresh, firstFresh+freshRange-1)
 	}
 	return nil

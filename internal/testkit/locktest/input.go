@@ -58,7 +58,8 @@ var refusalPromises = []promise{
 		l := s.lock(p)
 		s.refuses(redlatch.WithOwner(context.Background(), redlatch.Owner{}), l, nil, []string{"Owner"})
 		for _, thread := range []int64{1 << 62, 1<<62 + 1, 1<<62 + 1<<56 - 1} {
-			s.refuses(redlatch.WithThreadID(context.Background(), thread), l, nil, []string{"thread id", "reserved"})
+			words := []string{"thread id", "reserved", "leave out WithThreadID"}
+			s.refuses(redlatch.WithThreadID(context.Background(), thread), l, nil, words)
 		}
 		for _, thread := range []int64{0, 1, -1, 1<<62 - 1, 1<<62 + 1<<56, -1 << 63, 1<<63 - 1} {
 			s.Release(s.TakeAs(redlatch.WithThreadID(context.Background(), thread), l))
