@@ -35,9 +35,9 @@ var modules = []module{
 	}},
 	{"observe/prometheus", "prometheus.NewGauge", []string{
 		"github.com/prometheus/client_golang/prometheus", "github.com/redlatch/redlatch/leader",
-		"github.com/redlatch/redlatch/periodic",
+		"github.com/redlatch/redlatch/periodic", "lockmetrics github.com/redlatch/redlatch/observe/prometheus",
 	}},
-	{"observe/prometheus", "prometheus.", []string{"github.com/redlatch/redlatch/observe/prometheus"}},
+	{"observe/prometheus", "lockmetrics.", []string{"lockmetrics github.com/redlatch/redlatch/observe/prometheus"}},
 	{"observe/otel", "otel.", []string{"github.com/redlatch/redlatch/observe/otel"}},
 	{"adapters/gocron", "gocron.", []string{
 		"github.com/redlatch/redlatch/adapters/gocron", "cron github.com/go-co-op/gocron/v2",
@@ -130,8 +130,9 @@ func TestGoCodeInTheDocsCompiles(t *testing.T) {
 
 // program completes a block to a file. Faults are reported with the document's lines.
 func (m module) program(d document, b block) string {
-	code := fmt.Sprintf("//line %s:%d\n%s", d.path, b.line, b.code)
-	switch first, _, _ := strings.Cut(b.code, " "); first {
+	shown, body := cutImports(b.code)
+	code := fmt.Sprintf("//line %s:%d\n%s", d.path, b.line+strings.Count(shown, "\n"), body)
+	switch first, _, _ := strings.Cut(body, " "); first {
 	case "package":
 		return code
 	case "func", "type":
@@ -141,9 +142,20 @@ func (m module) program(d document, b block) string {
 	var imports strings.Builder
 	for _, path := range slices.Concat(m.packages, common) {
 		name, path := cutName(path)
-		fmt.Fprintf(&imports, "import %s %q\n", name, path)
+		if !strings.Contains(shown, `"`+path+`"`) {
+			fmt.Fprintf(&imports, "import %s %q\n", name, path)
+		}
 	}
-	return "package docs\n\n" + imports.String() + known + code
+	return "package docs\n\n" + imports.String() + shown + known + code
+}
+
+// cutImports separates the imports at the start of a block from its code. An empty line ends them.
+func cutImports(code string) (imports, body string) {
+	if !strings.HasPrefix(code, "import ") {
+		return "", code
+	}
+	imports, body, _ = strings.Cut(code, "\n\n")
+	return imports + "\n\n", body
 }
 
 // cutName separates the name of an import, which can be empty, from its path.

@@ -41,7 +41,7 @@ func TestRecipesAreTheCodeThatTestsRun(t *testing.T) {
 	} {
 		tested := words(readDocument(t, r.file).text)
 		for _, code := range recipes(t, r.page, "go", r.word) {
-			if !strings.Contains(tested, words(code)) {
+			if _, body := cutImports(code); !strings.Contains(tested, words(body)) {
 				t.Errorf("%s lacks this code of docs/%s.md:\n%s", r.file, r.page, code)
 			}
 		}
