@@ -15,117 +15,106 @@ type outcome uint8
 const (
 	notBegun   outcome = iota
 	repeatable         // the work was called, and has not finished
-	unrecorded         // the work has finished, and Redis lacks the final mark
-	recorded           // the final mark is set
+	finished           // the work has finished, so the final mark must be set
+	last               // the work was called, and the final mark is set
+)
+
+var (
+	errTooLate = errors.New("the time ran out while the locks were taken")
+	errSlowRun = errors.New("an earlier run was still under way")
 )
 
 // attempt is one try of this process to call the work.
 type attempt struct {
-	*run
+	of      *occurrence
+	number  int
 	outcome outcome
-	// guard is the hold of the final mark, if the attempt can be repeated. The final mark is then set
-	// by a re-entry, which Shutdown still allows.
+	// guard is an ordinary hold of the final mark, which keeps other attempts out and ends after a
+	// crash. The final mark is set by a re-entry, which Shutdown still allows.
 	guard *redlatch.Hold
 	// heldUntil is when the work returned. It is zero if the job's lock was lost by then.
 	heldUntil time.Time
 }
 
-// attempt calls the work under the job's lock, and reports the result. Its error only says why the
-// work could not begin.
-func (r *run) attempt(ctx context.Context) error {
-	a := &attempt{run: r}
-	defer a.releaseGuard(ctx)
-	err := redlatch.Run(ctx, r.lock, a.underLock, redlatch.WithWait(0))
-	if a.outcome == notBegun {
+// try makes an attempt, and reports its result. Its error only says why the work could not begin.
+//
+// The guard comes before the job's lock. Older programs take the two in that order, and would skip
+// the run if an attempt that has lost the race for the final mark held the job's lock.
+func (o *occurrence) try(ctx context.Context, number int) error {
+	a := &attempt{of: o, number: number}
+	err := redlatch.Run(ctx, o.mark(o.job.attempts), func(guarded context.Context) error {
+		a.guard = redlatch.HoldOf(guarded)
+		err := redlatch.Run(ctx, o.job.lock, a.underLock, redlatch.WithWait(0))
+		if a.outcome != notBegun {
+			a.conclude(ctx, err)
+		}
 		return err
+	}, redlatch.WithWait(0), redlatch.WithNote(unsettled))
+	if a.outcome != notBegun {
+		return nil
 	}
-	r.advance(stateBegun)
-	if a.outcome != repeatable {
-		r.advance(stateOver)
-	}
-	if a.outcome == unrecorded { // not under the job's lock, whose loss meanwhile would fail the run
-		_ = a.record() // keepRecording tries again
-	}
-	r.report(Result{Due: r.due, Ran: true, Err: err})
-	a.reportSkipped()
-	a.keepRecording(ctx)
-	return nil
+	return err
 }
 
 func (a *attempt) underLock(ctx context.Context) error {
-	defer func() {
-		if a.outcome != unrecorded {
-			a.releaseGuard(ctx) // before the job's lock, because Close only waits for that
-		}
-	}()
-	if err := a.begin(ctx); a.outcome == notBegun {
+	o := a.of
+	if !o.mayBegin() {
+		return errTooLate
+	}
+	if err := o.setMark(a.guard.Context(), a.number); err != nil {
 		return err
 	}
-	err := a.work(context.WithValue(ctx, dueKey{}, a.due))
+	a.outcome = repeatable
+	if a.number == o.job.attempts {
+		a.outcome = last
+		_ = a.guard.Unlock(ctx) // settles the mark, so that the other processes stop watching
+	}
+	err := o.work(context.WithValue(ctx, dueKey{}, o.due))
 	if redlatch.HoldOf(ctx).Err() == nil {
 		a.heldUntil = timeOfDay()
 	}
 	if interrupted := err != nil && ctx.Err() != nil; a.outcome == repeatable && !interrupted {
-		a.outcome = unrecorded
+		a.outcome = finished
 	}
 	return err
 }
 
-// begin sets the attempt's mark, unless another process was faster or the time is over.
-func (a *attempt) begin(ctx context.Context) error {
-	number, err := a.nextAttempt(ctx)
-	if number == 0 {
-		return err
+// conclude runs after the release of the job's lock, so that an outage now can't fail the run.
+func (a *attempt) conclude(ctx context.Context, result error) {
+	o := a.of
+	o.advance(stateBegun)
+	if a.outcome != repeatable {
+		o.advance(stateOver)
 	}
-	outcome := recorded
-	if number < a.attempts {
-		outcome = repeatable
-		if a.guard, err = a.mark(a.due, a.attempts).TryLock(ctx, redlatch.WithNote(unsettled)); err != nil {
-			return err
-		}
+	var again bool
+	if a.outcome == finished {
+		again = a.record()
 	}
-	if err = a.setMark(ctx, number); err == nil {
-		a.outcome = outcome
-	}
-	return err
-}
-
-// record sets the final mark after the work has finished, also if the work's context is done.
-func (a *attempt) record() error {
-	err := a.setMark(context.WithoutCancel(a.guard.Context()), a.attempts)
-	if err == nil {
-		a.outcome = recorded
-	}
-	return err
-}
-
-// keepRecording waits out an outage. Without the final mark, any process that starts before the
-// next due time would repeat the finished run.
-func (a *attempt) keepRecording(ctx context.Context) {
-	for a.outcome == unrecorded && a.timeLeft() > 0 {
+	o.job.report(Result{Due: o.due, Ran: true, Err: result})
+	a.reportSkipped()
+	// Without the final mark, any process that starts before the next due time would repeat the run.
+	for again && o.timeLeft() > 0 {
 		select {
 		case <-time.After(time.Second):
+			again = a.record()
 		case <-ctx.Done():
 			return
 		}
-		if err := a.record(); errors.Is(err, redlatch.ErrNotAcquired) || !fault.WaitingHelps(err) {
-			return
-		}
 	}
 }
 
-// releaseGuard can be called again. The client repeats a release that fails.
-func (a *attempt) releaseGuard(ctx context.Context) {
-	_ = a.guard.Unlock(context.WithoutCancel(ctx))
-	a.guard = nil
+// record sets the final mark of a finished run, also if the context of Run is done. It reports
+// whether an outage has prevented that.
+func (a *attempt) record() (tryAgain bool) {
+	err := a.of.setMark(context.WithoutCancel(a.guard.Context()), a.of.job.attempts)
+	return fault.WaitingHelps(err) && !errors.Is(err, redlatch.ErrNotAcquired)
 }
 
 // reportSkipped reports the due times that have come and gone while the work held the job's lock.
 func (a *attempt) reportSkipped() {
-	open := latest(a.schedule, a.due, a.heldUntil)
-	for t := a.next; !t.IsZero() && t.Before(open); t, _ = successor(a.schedule, t) {
-		a.reportMiss(t, errSlowRun)
+	job := a.of.job
+	stillOpen := latest(job.schedule, a.of.due, a.heldUntil)
+	for t := a.of.next; !t.IsZero() && t.Before(stillOpen); t, _ = successor(job.schedule, t) {
+		job.reportMiss(t, errSlowRun)
 	}
 }
-
-var errSlowRun = errors.New("an earlier run was still under way")

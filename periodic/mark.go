@@ -1,6 +1,7 @@
 package periodic
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"time"
@@ -14,7 +15,7 @@ import (
 // RestartDelay, name mappers and lost replies work as for any lock.
 //
 // The mark of the last attempt is the final mark: once it is set, no attempt begins. An attempt
-// that can be repeated holds the final mark while it runs, and sets that mark when it finishes.
+// that can be repeated sets the final mark too, when it finishes.
 
 // clockTolerance is how long a mark outlasts the next due time, for processes with a slow clock.
 const clockTolerance = 10 * time.Minute
@@ -26,47 +27,52 @@ const unsettled = "a run is beginning or under way"
 // mark returns the mark of an attempt, counted from 1. The final mark has no number, so that
 // processes with different limits of attempts share it. Older programs lock that name too; see
 // docs/upgrading.md.
-func (j *Job) mark(due time.Time, attempt int) *rlock.Lock {
+func (j *Job) mark(due time.Time, number int) *rlock.Lock {
 	name := j.lock.Name() + ":" + due.UTC().Format(time.RFC3339Nano)
-	if attempt < j.attempts {
-		name += ":" + strconv.Itoa(attempt)
+	if number < j.attempts {
+		name += ":" + strconv.Itoa(number)
 	}
 	return rlock.New(j.client, name)
 }
 
+func (o *occurrence) mark(number int) *rlock.Lock { return o.job.mark(o.due, number) }
+
 // setMark sets the mark of an attempt. It returns redlatch.ErrNotAcquired if the mark is there.
-func (r *run) setMark(ctx context.Context, attempt int) error {
-	life := min(max(time.Until(r.next), 0), config.MaxLease-clockTolerance) + clockTolerance
-	hold, err := r.mark(r.due, attempt).TryLock(ctx, redlatch.WithNote(unsettled), redlatch.WithMinHold(life))
+func (o *occurrence) setMark(ctx context.Context, number int) error {
+	life := min(max(time.Until(o.next), 0), config.MaxLease-clockTolerance) + clockTolerance
+	hold, err := o.mark(number).TryLock(ctx, redlatch.WithNote(unsettled), redlatch.WithMinHold(life))
 	if err == nil {
 		_ = hold.Unlock(ctx) // the mark stays in any case, and the client repeats a failed release
 	}
 	return err
 }
 
-// marks is what Redis knows of a due time.
-type marks struct {
-	begun int  // how many attempts that can be repeated have begun, at least
-	busy  bool // the final mark is unsettled
-	final bool // the final mark is set
-}
-
-func (r *run) readMarks(ctx context.Context) (m marks, err error) {
-	final, err := r.mark(r.due, r.attempts).Inspect(ctx)
-	if len(final.Holders) > 0 {
-		// The note of a crashed process can expire before its guard. A mark that is set lasts longer.
-		m.busy = final.Holders[0].Note != "" || final.TTL < min(time.Until(r.next), clockTolerance)
-		m.final = !m.busy
+// look advances the state by what the marks show, and returns the number of the next attempt. It
+// returns redlatch.ErrNotAcquired if another attempt is beginning or under way.
+func (o *occurrence) look(ctx context.Context) (number int, err error) {
+	final, err := o.mark(o.job.attempts).Inspect(ctx)
+	if err != nil {
+		return 0, err
 	}
-	// While a run is under way, a process that knows of that run needs no count.
-	if err != nil || m.final || m.busy && r.state == stateBegun {
-		return m, err
+	var busy error
+	if len(final.Holders) > 0 {
+		// After a crash, the note can expire before the guard. But a mark that is set lasts longer.
+		shortLived := final.TTL < min(time.Until(o.next), clockTolerance)
+		if final.Holders[0].Note == "" && !shortLived {
+			o.advance(stateOver)
+			return 0, nil
+		}
+		busy = redlatch.ErrNotAcquired
+	}
+	if busy != nil && o.state == stateBegun { // the count could tell nothing new
+		return 0, busy
 	}
 	// An unsettled mark counts here, because its process may have crashed and never settle it.
-	for ; m.begun < r.attempts-1; m.begun++ {
-		if set, err := r.mark(r.due, m.begun+1).IsLocked(ctx); !set {
-			return m, err
+	for number = 1; number < o.job.attempts; number++ {
+		if set, err := o.mark(number).IsLocked(ctx); !set {
+			return number, cmp.Or(err, busy)
 		}
+		o.advance(stateBegun)
 	}
-	return m, nil
+	return number, busy
 }

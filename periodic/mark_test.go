@@ -156,6 +156,29 @@ func TestDeployFromOncePerIntervalRepeatsNoRun(t *testing.T) {
 	}
 }
 
+// Earlier manuals told users to take the job's lock inside oncePerInterval, and to skip the run if
+// that lock is busy. Each request takes 10 ms, and the old process comes at each step of the new.
+func TestDeployFromOncePerIntervalLosesNoRun(t *testing.T) {
+	t.Parallel()
+	for called := -25 * ms; called < 80*ms; called += 10 * ms {
+		fleetCase(t, called.String(), func(t *testing.T, f *fleet) {
+			old := f.Client()
+			f.start(1)
+			at(-time.Second)
+			f.Delay(10 * ms)
+			at(called)
+			mark := rlock.New(old, name+":"+firstDue.UTC().Format(time.RFC3339Nano))
+			_ = redlatch.Run(t.Context(), mark, func(ctx context.Context) error {
+				return redlatch.Run(ctx, rlock.New(old, name), func(ctx context.Context) error {
+					return f.perform(ctx, nil, firstDue)
+				}, redlatch.WithWait(0))
+			}, redlatch.WithWait(0), redlatch.WithMinHold(2*interval))
+			at(10 * time.Second)
+			f.requireRuns("00:05 finished")
+		})
+	}
+}
+
 // oncePerInterval truncates the due time, and so locks the name of another time.
 func TestOncePerIntervalSharesNoMarkWithAnotherSchedule(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {

@@ -29,8 +29,10 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// WithMaxDelay lets a run begin up to d after its due time, but never after the next due time.
-// Otherwise the run is missed. d must be positive, and is 10 minutes by default.
+// WithMaxDelay lets a run begin up to d after its due time, and only before the next due time.
+// Otherwise the run is missed. d must be positive, and is 10 minutes by default. A run takes six
+// requests to begin, and the last three follow that check. So keep d and the job's interval well
+// above ten round trips to Redis.
 func WithMaxDelay(d time.Duration) Option {
 	return func(o *options) {
 		if d <= 0 {
@@ -58,8 +60,8 @@ func WithAttempts(n int) Option {
 }
 
 // WithReport calls report with each [Result] that this process sees: its own runs, the missed runs,
-// and a refusal at the start. A run of another process gives no Result. Run calls report on its own
-// goroutine, so a slow report delays the next run.
+// and a refusal at the start. A run of another process gives no Result. Run waits for report, so a
+// slow report delays the next run.
 func WithReport(report func(Result)) Option {
 	return func(o *options) {
 		if report == nil {

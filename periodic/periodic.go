@@ -19,8 +19,8 @@
 //   - A missed run is never made up, and a run that has failed is not repeated.
 //   - A run is interrupted if its lock is lost, as in an outage that outlasts the lease, or after
 //     config.Config.MaxHold. Work that ignores its context can then overlap another run.
-//   - Nobody reports a run that has crashed, or a time at which no process lived. So alert on the
-//     age of the last success.
+//   - Nobody reports a run that has crashed, a time at which no process lived, or a time that has
+//     passed while a process waited for Redis. So alert on the age of the last success.
 package periodic
 
 import (
@@ -76,7 +76,7 @@ func (j *Job) Run(ctx context.Context, work func(context.Context) error) error {
 		if err != nil || due.IsZero() {
 			return err
 		}
-		if err := j.newRun(due, next, started, work).follow(ctx); err != nil {
+		if err := j.newOccurrence(due, next, started, work).follow(ctx); err != nil {
 			return err
 		}
 		handled = due

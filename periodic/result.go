@@ -10,8 +10,8 @@ import (
 )
 
 // ErrMissed means that this process has seen no run begin in time. Every process reports the same
-// miss. The error also matches the cause: redlatch.ErrNotAcquired if the job's lock was busy, or
-// redlatch.ErrUnavailable, in which case another process may have done the run.
+// miss. The error can also match a cause, such as redlatch.ErrNotAcquired if the job's lock was
+// busy. With redlatch.ErrUnavailable, another process may have done the run.
 var ErrMissed = errors.New("the run was missed")
 
 // Result is what this process has seen of one due time. A nil Err means a successful run.

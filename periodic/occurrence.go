@@ -1,0 +1,113 @@
+package periodic
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/fault"
+)
+
+// state is what this process knows of an occurrence, which only moves to later states.
+type state uint8
+
+const (
+	stateDue    state = iota // no attempt is known, and the first may begin
+	stateMissed              // the first attempt is too late, but Redis may yet show one to repeat
+	stateBegun               // an attempt has begun, also if Redis forgets that; it may be repeated
+	stateOver                // nothing is left to do
+)
+
+// The pause between two looks at the marks doubles from the first value to the second.
+const (
+	shortestPause = 100 * time.Millisecond
+	longestPause  = 5 * time.Second
+)
+
+// occurrence is one due time of a job.
+type occurrence struct {
+	job      *Job
+	work     func(context.Context) error
+	state    state
+	obstacle error // the latest reason why no attempt could begin
+
+	due      time.Time
+	deadline time.Time // the first attempt must begin before this time
+	next     time.Time // a repeat must begin before this time
+}
+
+// newOccurrence takes a zero next at the end of the schedule. started is when Run began.
+func (j *Job) newOccurrence(due, next, started time.Time, work func(context.Context) error) *occurrence {
+	o := &occurrence{job: j, work: work, due: due, deadline: due.Add(j.maxDelay), next: next}
+	if next.IsZero() {
+		o.next = o.deadline
+	} else if next.Before(o.deadline) {
+		o.deadline = next
+	}
+	if started.After(o.deadline) { // this process was not there, so it reports no miss
+		o.miss()
+	}
+	return o
+}
+
+func (o *occurrence) advance(to state) { o.state = max(o.state, to) }
+
+// miss ends the time for the first attempt.
+func (o *occurrence) miss() {
+	o.advance(stateMissed)
+	if o.job.attempts == 1 {
+		o.advance(stateOver)
+	}
+}
+
+// follow makes attempts and watches those of others, until stateOver. Its error ends Run.
+func (o *occurrence) follow(ctx context.Context) error {
+	for pause := time.Duration(0); o.state != stateOver; pause = min(max(2*pause, shortestPause), longestPause) {
+		if err := o.job.sleep(ctx, o.fit(pause)); err != nil {
+			return err
+		}
+		number, err := o.look(ctx)
+		o.obstacle = cmp.Or(err, o.obstacle)
+		switch {
+		case err == nil && o.mayBegin(): // a verdict needs another look, as another process may be ahead
+			o.obstacle = cmp.Or(o.try(ctx, number), o.obstacle)
+		case o.job.stopped(ctx) == nil:
+			o.expire(err)
+		}
+	}
+	return nil
+}
+
+func (o *occurrence) mayBegin() bool {
+	return (o.state == stateDue || o.state == stateBegun) && o.timeLeft() > 0
+}
+
+// expire gives up whatever has become too late. lookErr is the error of the latest look.
+func (o *occurrence) expire(lookErr error) {
+	if o.state == stateDue {
+		if o.timeLeft() > 0 {
+			return
+		}
+		o.job.reportMiss(o.due, o.obstacle)
+		o.miss()
+	}
+	nothingToRepeat := o.state == stateMissed && !fault.WaitingHelps(lookErr)
+	if nothingToRepeat || o.timeLeft() <= 0 {
+		o.advance(stateOver)
+	}
+}
+
+// timeLeft is how long an attempt may still begin.
+func (o *occurrence) timeLeft() time.Duration {
+	if o.state == stateDue {
+		return time.Until(o.deadline)
+	}
+	return time.Until(o.next)
+}
+
+// fit spreads the pauses of many processes, and shortens them when little time is left.
+func (o *occurrence) fit(pause time.Duration) time.Duration {
+	left := o.timeLeft()
+	return min(pause-rand.N(pause/2+1), max(left/2, shortestPause), left)
+}
