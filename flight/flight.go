@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
@@ -68,17 +67,13 @@ func (f *flight[V]) await(ctx context.Context) (value V, err error) {
 func (f *flight[V]) fly(ctx context.Context, load func(context.Context) (V, error)) {
 	g := f.group
 	var value V
-	err := failed(f.lock, errExited) // until load returns
+	err := failed(f.lock, errExited) // until underLock returns
 	defer func() { f.land(value, err) }()
-	runErr := redlatch.Run(ctx, f.lock, func(ctx context.Context) error {
+	value, err = g.underLock(ctx, f.lock, func(ctx context.Context) (V, error) {
 		defer f.closeToCallers() // before the release, or a call after an invalidation could still join
 		defer time.AfterFunc(g.timeout+grace, f.abandon).Stop()
-		value, err = g.call(ctx, f.lock, load)
-		return err
-	}, redlatch.WithWait(g.wait), redlatch.WithMaxHold(max(g.timeout, time.Millisecond)))
-	if err != nil { // a value is good even if the lock was lost
-		err = runErr
-	}
+		return load(ctx)
+	}, redlatch.WithMaxHold(max(g.timeout, time.Millisecond)))
 }
 
 // abandon lets the callers of a build that hangs return.
@@ -105,6 +100,22 @@ func (f *flight[V]) closeToCallers() {
 	}
 }
 
+// underLock waits for the lock, and calls load. A value is good even if the lock was lost.
+func (g *Group[V]) underLock(ctx context.Context, lock redlatch.Locker, load func(context.Context) (V, error),
+	opts ...redlatch.AcquireOption,
+) (value V, err error) {
+	loaded := false
+	err = redlatch.Run(ctx, lock, func(ctx context.Context) (err error) {
+		value, err = g.call(ctx, lock, load)
+		loaded = err == nil
+		return err
+	}, append(opts, redlatch.WithWait(g.wait))...)
+	if loaded {
+		return value, nil
+	}
+	return value, err
+}
+
 // call runs the user's code under the lock, within the timeout. A panic becomes an error, because
 // no caller could recover a panic on the flight's goroutine.
 func (g *Group[V]) call(ctx context.Context, lock redlatch.Locker, load func(context.Context) (V, error)) (value V, err error) {
@@ -115,8 +126,7 @@ func (g *Group[V]) call(ctx context.Context, lock redlatch.Locker, load func(con
 	}()
 	ctx, cancel := context.WithTimeout(ctx, g.timeout)
 	defer cancel()
-	value, err = load(ctx)
-	return value, fault.Without(err, redlatch.ErrNotStarted)
+	return load(ctx)
 }
 
 // warn logs a fault of the user's code, whose callers may all have left, and returns their error.

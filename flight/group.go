@@ -55,7 +55,8 @@ type options struct {
 }
 
 // WithWait limits the wait for another process's build to d, in place of the group's timeout. d is
-// 0 or more; with 0, Do tries the lock once. Callers still wait for a build of their own process.
+// 0, which tries the lock once, or well above a round trip to Redis, because d also limits that
+// request. Callers still wait for a build of their own process.
 func WithWait(d time.Duration) Option {
 	return func(o *options) {
 		if d < 0 {
@@ -85,7 +86,8 @@ func NewGroup[V any](client *redlatch.Client, prefix string, timeout time.Durati
 }
 
 // Locker returns the plain lock under which the value of key is built. With the context of a hold
-// of that lock, Do builds a missing value at once, on the caller's goroutine.
+// of that lock, Do re-enters the lock, and calls build at once on the caller's goroutine. Such a
+// build is not shared, and Do waits for it even if it ignores its context.
 func (g *Group[V]) Locker(key string) redlatch.Locker {
 	return rlock.New(g.client, g.prefix+url.QueryEscape(key)) // a cluster refuses some braces
 }
@@ -123,8 +125,9 @@ func (g *Group[V]) Do(ctx context.Context, key string,
 	if err := ctx.Err(); err != nil {
 		return none, err
 	}
-	if ref.Entered(ctx, lock) { // a flight would wait for this caller's own hold
-		return g.call(ctx, lock, build)
+	// A flight would wait for this caller's own hold. The re-entry protects a build that outlasts it.
+	if ref.Entered(ctx, lock) {
+		return g.underLock(ctx, lock, build)
 	}
 	value, err := g.join(ctx, key, get, build).await(ctx)
 	if errors.Is(err, redlatch.ErrNotStarted) { // another process may have stored the value meanwhile

@@ -304,6 +304,21 @@ func TestBuildUnderTheKeysLockHasTheTimeoutAndItsPanicIsAnError(t *testing.T) {
 	})
 }
 
+// An invalidation refills the entry in the background, and the row changes again meanwhile.
+func TestBuildThatOutlastsItsCallersHoldKeepsTheLock(t *testing.T) {
+	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
+		g, e := newGroup(server.Client()), newEntry(2*time.Second)
+		hold := fixture.Take(t, g.Locker(key))
+		refill := fixture.Go(t, func() error { return e.read(context.WithoutCancel(hold.Context()), g) })
+		time.Sleep(time.Second)
+		fixture.Release(t, hold)
+		require.NoError(t, e.invalidate(t.Context(), g))
+		require.NoError(t, refill.Ends())
+		_, found, _ := e.get(t.Context())
+		require.False(t, found, "the old value has outlived the invalidation")
+	})
+}
+
 func TestDoUnderTheLockOfAnotherKeyWaitsForItsOwn(t *testing.T) {
 	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
 		g, e := newGroup(server.Client(), flight.WithWait(0)), newEntry(0)
