@@ -3,18 +3,20 @@ package wait
 import (
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
-	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/waitlist"
 	"github.com/redlatch/redlatch/lua"
 )
 
-// Each reader has a wait queue of its own, so that all readers can try at once after a release. But
-// what a timed attempt finds out is the same for all: whether a writer still lives, or a lease or a
-// round is over. So only one reader of a client, the scout, makes timed attempts. The others, its
-// followers, try after a message, before their own deadline, or when the scout has news.
+// Each reader has a wait queue of its own, so that all readers can try at once after a release.
+// Behind a waiting writer, the wait list tells each reader to ask again within waitlist.Stall, to
+// find out whether that writer lives. So only one reader of a client, the scout, makes these
+// attempts. Its followers try after a message, before their own deadline, or when it has news.
 
-// readerGroup has the refused readers of one lock in one client. The client's mutex guards it.
+// readerGroup has the readers of one client that the wait list holds back at one lock. The client's
+// mutex guards it.
 type readerGroup[C Call] struct {
 	// readers is sorted by the start of their calls. The first is the scout: the wait list lets a
 	// reader pass after a round by its age, so a younger scout would miss an older reader's round.
@@ -22,6 +24,8 @@ type readerGroup[C Call] struct {
 	// askedAt is since when scouts have asked without any reply to the group, or 0. It outlasts a
 	// scout, because each scout may give up before its own reply is slow.
 	askedAt clock.Instant
+	// nextAsk is the attempt that the latest refusal of a scout has planned.
+	nextAsk clock.Instant
 }
 
 // followsLocked reports whether an older reader makes the timed attempts for w. A refusal behind an
@@ -32,9 +36,11 @@ func (w *Waiter[C]) followsLocked() bool {
 
 func (w *Waiter[C]) scoutsLocked() bool { return w.group != nil && w.group.readers[0] == w }
 
-// joinReadersLocked runs after a refusal. It does nothing unless w is a reader.
-func (w *Waiter[C]) joinReadersLocked() {
-	if w.params.List.Want != lua.WantToRead {
+// groupReadersLocked runs after a refusal. Only a reader that is held back joins a group. Behind a
+// holder, each reader has its own view of that holder's lease, and asks seldom anyway.
+func (w *Waiter[C]) groupReadersLocked(heldBack time.Duration) {
+	if heldBack <= 0 || w.params.List.Want != lua.WantToRead {
+		w.dissolveReadersLocked()
 		return
 	}
 	if w.group == nil {
@@ -48,6 +54,9 @@ func (w *Waiter[C]) joinReadersLocked() {
 		w.group = g
 	}
 	w.group.askedAt = 0
+	if w.scoutsLocked() {
+		w.group.nextAsk = w.session.Now().Add(heldBack)
+	}
 }
 
 // noteScoutAsksLocked runs before each attempt but the first.
@@ -72,8 +81,8 @@ func (w *Waiter[C]) alarmFollowersLocked() {
 	}
 }
 
-// dissolveReadersLocked runs after a grant, and makes the other readers of the group try. The wait
-// list's message does that too, but can be lost. Readers that are refused again form a new group.
+// dissolveReadersLocked makes the other readers of w's group try, because w is not held back any
+// more. A message can be lost. Readers that are held back again form a new group.
 func (w *Waiter[C]) dissolveReadersLocked() {
 	if w.group == nil {
 		return
@@ -87,8 +96,7 @@ func (w *Waiter[C]) dissolveReadersLocked() {
 	}
 }
 
-// leaveReadersLocked runs when w leaves its queue. If w was the scout, the next reader takes over:
-// it repeats an attempt that had no reply, and otherwise makes the attempts that it had planned.
+// leaveReadersLocked runs when w leaves its queue.
 func (w *Waiter[C]) leaveReadersLocked() {
 	g := w.group
 	if g == nil {
@@ -100,9 +108,19 @@ func (w *Waiter[C]) leaveReadersLocked() {
 	switch {
 	case len(g.readers) == 0:
 		delete(w.queues.readers, w.lockKey())
-	case i == 0 && g.askedAt != 0:
-		g.readers[0].queue.place.notify()
 	case i == 0:
-		session.Notify(g.readers[0].queue.place.changed)
+		g.replaceScoutLocked(w.session.Now())
 	}
+}
+
+// replaceScoutLocked gives the plan of a scout that has left to the next reader. That reader must
+// not ask at once: under steady calls it is about to leave too, so far from Redis each scout's
+// attempt would be cut off, and leave an orphan. The youngest reader repeats an unanswered attempt.
+func (g *readerGroup[C]) replaceScoutLocked(now clock.Instant) {
+	if unanswered := g.nextAsk <= now; unanswered {
+		g.nextAsk = now.Add(waitlist.Stall)
+		g.readers[len(g.readers)-1].queue.place.notify()
+	}
+	scout := g.readers[0].queue.place
+	scout.update(func() { scout.TakeOver(g.nextAsk) })
 }

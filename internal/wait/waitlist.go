@@ -52,7 +52,7 @@ func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.In
 // planAttempt returns the queue's position in the wait list, and the time at which the first waiter
 // must try next. The time is 0 if the wait list has notified the waiter. While the list keeps a
 // free lock for others, the time is no later than the call's last attempt before its deadline. Nor
-// is it later than poll, unless the waiter follows a scout.
+// is it later than poll, except in a group of readers (scout.go).
 func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -62,7 +62,7 @@ func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.I
 	}
 	follows := w.followsLocked()
 	attemptAt, heldBack := p.plan(follows)
-	if !follows {
+	if usesGroupsPlan := follows || w.scoutsLocked() && heldBack; !usesGroupsPlan {
 		attemptAt = min(attemptAt, poll)
 	}
 	w.setHeldBackLocked(heldBack)
@@ -203,7 +203,7 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 		}
 	})
 	w.setHeldBackLocked(o.Place.HeldBack > 0)
-	w.joinReadersLocked()
+	w.groupReadersLocked(o.Place.HeldBack)
 }
 
 // RecordGrantLocked records that Redis has granted an attempt. It sends no request, because the

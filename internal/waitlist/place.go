@@ -167,8 +167,18 @@ func (p *Place) Unsubscribed(now clock.Instant) {
 	p.attemptAt = min(p.attemptAt, now.Add(Stall))
 }
 
-// Notify records that the waiter must try immediately.
-func (p *Place) Notify() { p.state = stateNotified }
+// Notify records that the waiter must try immediately, unless it is trying already.
+func (p *Place) Notify() {
+	if p.state != stateAttempting {
+		p.state = stateNotified
+	}
+}
+
+// TakeOver makes a follower responsible for the timed attempts, of which the next is at attemptAt.
+func (p *Place) TakeOver(attemptAt clock.Instant) {
+	p.follower = false
+	p.attemptAt = attemptAt
+}
 
 // SetFollower records whether another waiter of the client makes the timed attempts for this
 // waiter. A follower tries only after a notification or a release.

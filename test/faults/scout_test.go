@@ -18,7 +18,7 @@ import (
 	"github.com/redlatch/redlatch/rwlock"
 )
 
-// Only the oldest refused reader of a client polls. These tests are about the readers that sleep.
+// Behind a waiting writer, only a client's oldest reader asks. These tests are about the others.
 
 func writeLock(c *redlatch.Client) redlatch.Locker { return rwlock.New(c, fixture.LockName).Write() }
 
@@ -125,51 +125,30 @@ func TestSleepingReadersReportAFreeze(t *testing.T) {
 	}
 }
 
-// behindWriter starts readers whose waits begin in this order, behind a writer that holds the lock.
-func behindWriter(t *testing.T, waits ...time.Duration) (r *fixture.Fixture, calls []*fixture.Call) {
+// behindWriter starts n readers behind a waiting writer, early in its round from 14 to 30 s.
+func behindWriter(t *testing.T, n int) (r *fixture.Fixture, calls []*fixture.Call) {
 	r = fixture.New(t, func(c *config.Config) { *c = config.Config{Servers: c.Servers} })
-	r.Take(writeLock(r.Other), redlatch.WithLease(time.Hour))
-	for _, wait := range waits {
-		calls = append(calls, r.Start(readLock(r.Client), redlatch.WithWait(wait)))
+	behindLargeRequest(readLock, writeLock).block(r)
+	for range n {
+		calls = append(calls, r.Start(readLock(r.Client)))
 		time.Sleep(10 * msec)
 	}
 	return r, calls
 }
 
-// Redis is healthy, and only the poll of the oldest reader is under way when its caller leaves.
-func TestReaderThatLeavesDuringItsPollIsNoOutage(t *testing.T) {
-	fixture.Virtual(t, func(t *testing.T) {
-		r, calls := behindWriter(t, time.Hour)
-		time.Sleep(7 * time.Second)
-		next := r.Start(readLock(r.Client), redlatch.WithWait(7*time.Second)) // too short for its own poll
-		time.Sleep(100 * msec)
-		late := make(chan struct{})
-		r.Relay.Next(redistest.SendsScript(), redistest.HoldReply(late)).AwaitRequest(t)
-		asked := r.Relay.Next(fixture.RunsScript("read_acquire"), redistest.Pass())
-		left := time.Now()
-		calls[0].GiveUp(fixture.ErrCallerLeft)
-		require.ErrorIs(t, calls[0].Ends(), context.Canceled)
-		close(late)
-		asked.AwaitRequest(t)
-		require.Less(t, time.Since(left), time.Second, "the next reader must ask before that poll counts as slow")
-		require.ErrorIs(t, next.Ends(), redlatch.ErrNotAcquired)
-	})
-}
-
-// The subscription stays healthy, so only the oldest reader's poll meets the outage.
+// The subscription stays healthy, so only the oldest reader's attempt meets the outage.
 func TestSleepingReadersFailTogether(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
-		r, calls := behindWriter(t, slices.Repeat([]time.Duration{time.Hour}, 20)...)
+		r, calls := behindWriter(t, 20)
 		r.Relay.OnRequest(func(cmd []string) redistest.Action {
 			if redistest.SendsScript()(cmd) {
 				return redistest.AnswerError("LOADING Redis is loading the dataset in memory")
 			}
 			return redistest.Pass()
 		})
-		time.Sleep(10 * time.Second)
 		for _, call := range calls {
 			require.ErrorIs(t, call.Ends(), redlatch.ErrUnavailable)
-			require.Less(t, call.Took, 25*time.Second)
+			require.Less(t, call.Took, 10*time.Second)
 		}
 		r.Relay.OnRequest(nil)
 	})
@@ -177,13 +156,37 @@ func TestSleepingReadersFailTogether(t *testing.T) {
 
 func TestSleepingReadersWakeWithoutAnyMessage(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
-		r, calls := behindWriter(t, slices.Repeat([]time.Duration{time.Hour}, 20)...)
+		r, calls := behindWriter(t, 20)
 		r.Relay.OnMessage(func(redistest.Message) bool { return false })
-		_, err := rwlock.New(r.Other, fixture.LockName).Write().ForceUnlock(t.Context())
-		require.NoError(t, err)
+		time.Sleep(10 * time.Second)
 		for _, call := range calls {
 			call.Succeeds()
-			require.Less(t, call.Took, 13*time.Second, "one poll")
+			require.Less(t, call.Took, 16*time.Second, "the end of the round")
 		}
+	})
+}
+
+// Far from Redis, an attempt just before a caller leaves is cut off, and may leave a grant.
+func TestReadersThatTimeOutBehindAHolderReportNoOutage(t *testing.T) {
+	onStage(t, "far away", func(s *stage) {
+		s.warmUp(readLock(s.client), farAway)
+		redlatchtest.Hold(s, writeLock(s.other))
+		burst := atRandom(arrival{at: msec, patience: patience{wait: 13 * time.Second}}, 40, 2*time.Second)
+		later := atRandom(arrival{at: 13 * time.Second, patience: patience{wait: time.Second}}, 10, 15*time.Second)
+		s.lock(readLock(s.client), slices.Concat(burst, later)...)
+		require.Less(s, percentWith(redlatch.ErrUnavailable, later), 20.0)
+	})
+}
+
+// Under steady calls, the oldest reader is always about to leave.
+func TestReadersThatTimeOutBehindAWaitingWriterReportNoOutage(t *testing.T) {
+	onStage(t, "70 ms away", func(s *stage) {
+		s.warmUp(readLock(s.client), 70*msec)
+		s.holdUntil(readLock(s.other), 14*time.Second)
+		s.at(200*msec, func() { s.lock(writeLock(s.server.Client()), &arrival{}) })
+		calls := atRandom(arrival{at: time.Second, patience: patience{wait: time.Second}}, 30, 12*time.Second)
+		s.lock(readLock(s.client), calls...)
+		require.Greater(s, percentWith(redlatch.ErrNotAcquired, calls), 50.0)
+		require.Less(s, percentWith(redlatch.ErrUnavailable, calls), 2.0)
 	})
 }

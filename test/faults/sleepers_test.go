@@ -80,7 +80,7 @@ func waitingKinds() map[string]waitingKind {
 		"grouped, by different sets":     behindHolder(ownValues, ownValues).because("each set of values has its own queue"),
 		"permits, by different numbers":  behindHolder(allPermits, ownSize).because("each number of permits has its own queue"),
 		"multi behind its second member": behindHolder(stock, queueingKinds["multi"]),
-		"read":                           behindHolder(writeLock, readLock),
+		"read":                           behindHolder(writeLock, readLock).because("each reader has its own view of the holder's lease"),
 		"fair":                           behindHolder(fairLock, fairLock).because("each waiter keeps its own place in Redis' queue alive"),
 		"red":                            behindHolder(plainLock, red),
 		"write behind a reader":          behindHolder(readLock, writeLock),

@@ -73,10 +73,6 @@ var backlogRules = []rule{
 		"if w.scoutsLocked() {", "if !OUT && w.scoutsLocked() {",
 	},
 	{
-		"backlog: the next scout repeats an unanswered attempt", "internal/wait/scout.go",
-		"case i == 0 && g.askedAt != 0:", "case !OUT && i == 0 && g.askedAt != 0:",
-	},
-	{
 		"backlog: the next scout makes the timed attempts", "internal/wait/scout.go",
 		"case i == 0:", "case !OUT && i == 0:",
 	},
@@ -84,13 +80,17 @@ var backlogRules = []rule{
 		"backlog: a scout's grant wakes its followers", "internal/wait/scout.go",
 		"if reader != w {", "if !OUT && reader != w {",
 	},
+	{
+		"backlog: the next scout does not ask at once", "internal/wait/scout.go",
+		"scout.TakeOver(g.nextAsk)", "scout.TakeOver(map[bool]clock.Instant{false: g.nextAsk, true: now}[OUT])",
+	},
 }
 
 var backlogGuards = map[string]struct{ folder, test string }{
+	"backlog: the next scout does not ask at once":                    {"test/faults", "TestReadersThatTimeOutBehindAWaitingWriterReportNoOutage"},
 	"backlog: a scout's grant wakes its followers":                    {"test/faults", "TestSleepingReadersWakeWithoutAnyMessage"},
 	"backlog: a reader shares its scout's evidence of an outage":      {"test/faults", "TestSleepingReadersReportAFreeze"},
 	"backlog: readers meet the outage of their scout":                 {"test/faults", "TestSleepingReadersFailTogether"},
-	"backlog: the next scout repeats an unanswered attempt":           {"test/faults", "TestReaderThatLeavesDuringItsPollIsNoOutage"},
 	"backlog: the next scout makes the timed attempts":                {"test/faults", "TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay"},
 	"backlog: a refusal before the call is no evidence":               {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":            {"test/faults", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},
