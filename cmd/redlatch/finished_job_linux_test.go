@@ -72,6 +72,18 @@ func TestFinishedJobDoesNotLookLikeACrash(t *testing.T) {
 	}
 }
 
+func TestMarkOfALiveProcessWarnsAgainstFreeingIt(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	client, due := fixture.Open(t, server.URL()), time.Now().UTC()
+	require.NoError(t, periodic.New(client, "job", onlyAt(due)).Run(t.Context(), func(context.Context) error { return nil }))
+	fixture.Take(t, rlock.New(client, "job"))
+	for name, check := range map[string]require.ComparisonAssertionFunc{"job": require.NotContains, "job:" + due.Format(time.RFC3339Nano): require.Contains} {
+		view, _ := exits(t, 0, on(server, "inspect "+name)...)
+		check(t, view, "let the job run again")
+	}
+}
+
 func TestCrashedHolderIsStillCalledNotConnected(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)

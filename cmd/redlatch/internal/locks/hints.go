@@ -118,11 +118,15 @@ func (s *Servers) stateHints(d *Details) []Hint {
 		}}
 	}
 	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // long enough to see a renewal, which comes after a third of the timeout
+	risk := "If you free the lock, a holder that still works is not stopped."
+	if d.mayBeMinHold(s.Config.LockWatchdogTimeout) && !d.LeftToExpire { // which has a hint of its own
+		risk += " So long a TTL is also normal after a job, and freeing the lock can then let the job run again."
+	}
 	return []Hint{{
 		Text:    "The lock ends in " + Short(d.TTL) + ", unless it is renewed.",
 		Purpose: "To see whether it is renewed", Command: s.Command("watch --for "+round.String(), d.Name),
 	}, {
-		Text:    "If you free the lock, a holder that still works is not stopped.",
+		Text:    risk,
 		Purpose: "To free it now", Command: s.Command("unlock", d.Name),
 	}}
 }

@@ -78,14 +78,14 @@ func (d *Details) GoneFirst() []Holder {
 	return append(gone, others...)
 }
 
-// isLeftToExpire judges by the TTL, because the owner that keeps a lock for its minimum hold looks
+// mayBeMinHold judges by the TTL, because the owner that keeps a lock for its minimum hold looks
 // like any other owner. That owner is alone, has one hold, and is no reader. Otherwise a long TTL
 // says nothing about a holder: readers share their TTL, and a writer's re-entries add up.
-func (d *Details) isLeftToExpire(watchdogTimeout time.Duration) bool {
+func (d *Details) mayBeMinHold(watchdogTimeout time.Duration) bool {
 	if len(d.Holders) != 1 || d.Kind == Read || d.Kind == Grouped {
 		return false
 	}
-	return d.Holders[0].Gone && d.Holders[0].Count == 1 && time.Duration(d.TTL) > watchdogTimeout
+	return d.Holders[0].Count == 1 && time.Duration(d.TTL) > watchdogTimeout
 }
 
 // Inspect reads the details of one lock. name is the key in Redis.
@@ -128,7 +128,7 @@ func (s *Servers) inspect(ctx context.Context, name string, limit int64) (Detail
 	}
 	d.others = clients.Others
 	clients.markGone(&d.Lock)
-	d.LeftToExpire = d.isLeftToExpire(s.Config.LockWatchdogTimeout)
+	d.LeftToExpire = d.mayBeMinHold(s.Config.LockWatchdogTimeout) && d.Holders[0].Gone
 	if clients.Complete {
 		d.Hints = slices.Concat(goneHints(&d), noJavaHint(&d), d.Hints, javaHints(&d))
 	}
