@@ -70,7 +70,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: readers meet the outage of their scout", "internal/wait/scout.go",
-		"if w.scoutsLocked() {", "if !OUT && w.scoutsLocked() {",
+		"range w.group.readers[1:]", "range w.group.readers[map[bool]int{false: 1, true: len(w.group.readers)}[OUT]:]",
 	},
 	{
 		"backlog: the next scout makes the timed attempts", "internal/wait/scout.go",
