@@ -69,7 +69,7 @@ func TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay(t *testing.T) {
 					_ = redlatch.Run(writing, writeLock(now.writer), func(ctx context.Context) error { return workFor(ctx, 100*msec) })
 				})
 				s.at(cleared, func() { c.clear(now) })
-				patient, others := readers(20, 7300*msec, patience{}), readers(1, 300*msec, patience{})
+				patient, others := readers(20, 7300*msec, patience{cancel: time.Minute}), readers(1, 300*msec, patience{})
 				if olderLeave {
 					others = append(others, readers(20, 7*time.Second, patience{wait: 1200 * msec})...)
 				}
