@@ -103,7 +103,11 @@ func TestExtensionFindsAnotherHoldLost(t *testing.T) {
 		lost := read.Lost()
 		time.Sleep(time.Until(e.session.WallTime(read.LeaseEnd())))
 		require.NoError(t, write.Extend(t.Context(), time.Hour))
-		<-lost
+		select {
+		case <-lost:
+		case <-time.After(time.Minute):
+			t.Fatal("the read hold is not told of its loss")
+		}
 		require.ErrorIs(t, read.Err(), fault.ErrLost)
 		require.NoError(t, write.Err())
 	})
