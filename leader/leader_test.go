@@ -118,6 +118,23 @@ func TestALeaderLeadsAgainAfterALossAndAnOutage(t *testing.T) {
 	})
 }
 
+func TestRunReturnsTheResultOfADeposedFunctionAfterItsContextIsDone(t *testing.T) {
+	t.Parallel()
+	withEveryKind(t, func(t *testing.T, server *redlatchtest.Server, lock redlatch.Locker) {
+		for _, result := range []error{errSettings, nil} {
+			ctx, cancel := context.WithCancel(t.Context())
+			err := leader.Run(ctx, lock, func(ctx context.Context) error {
+				server.Lose()
+				fixture.WithinLimit(t, time.Minute, ctx.Done(), "the loss of the leadership")
+				cancel()
+				return result
+			})
+			cancel()
+			require.Equal(t, result, err)
+		}
+	})
+}
+
 func TestTheLeaderHasItsToken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

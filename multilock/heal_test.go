@@ -355,3 +355,41 @@ func TestReentryDoesNotEscapeMaxHoldByTakingMembersAgain(t *testing.T) {
 		fixture.IsFree(t, s.red(config.Config{}))
 	})
 }
+
+// afterGrant is a member that calls a function between the grant and the return of its Lock.
+type afterGrant struct {
+	redlatch.Locker
+	then func()
+}
+
+func (l afterGrant) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	hold, err := l.Locker.Lock(ctx, opts...)
+	if err == nil {
+		l.then()
+	}
+	return hold, err
+}
+
+// Unlock does not know this member yet, and the watchdog would renew the member for ever.
+func TestMemberThatIsTakenAgainDuringUnlockIsReleased(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newInMemory(t, 3)
+		members := s.members(config.Config{})
+		granted, unlocked := make(chan struct{}), make(chan struct{})
+		members[2] = afterGrant{members[2], func() {
+			close(granted)
+			<-unlocked
+		}}
+		other := fixture.Take(t, rlock.New(s[2].Client(), key))
+		hold, err := multilock.NewRed(members...).TryLock(t.Context())
+		require.NoError(t, err)
+		fixture.Release(t, other)
+		fixture.Within(t, granted, "the grant of the missing member")
+		err = hold.Unlock(t.Context())
+		close(unlocked)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		require.Empty(t, fixture.Locks(s[2].Keys()))
+	})
+}

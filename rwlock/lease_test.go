@@ -46,6 +46,25 @@ func TestRenewedReadHoldOutlivesALongLeaseOfItsOwner(t *testing.T) {
 	}
 }
 
+// A release that leaves read holds sets their lease. That lease must not replace the writer's,
+// which a later re-entry and its release have to keep.
+func TestReleaseOfANestedReadKeepsTheChosenWriteLease(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		const lease = 10 * time.Minute
+		server, client := fixture.StartServer(t)
+		l := rwlock.New(client, "order:1001")
+		write := fixture.Take(t, l.Write(), redlatch.WithLease(lease))
+		validUntil := write.ValidUntil()
+		outer, inner := fixture.TakeAs(t, write.Context(), l.Read()), fixture.TakeAs(t, write.Context(), l.Read())
+		fixture.Release(t, inner, outer)
+		fixture.Release(t, fixture.TakeAs(t, write.Context(), l.Write()))
+		fixture.RequireLease(t, server, "order:1001", lease)
+		require.WithinDuration(t, validUntil, write.ValidUntil(), time.Second)
+		fixture.Release(t, write)
+	})
+}
+
 // Somebody runs PERSIST on a reader's marker. That reader keeps the lock when another one leaves.
 func TestReaderWhoseMarkerNeverEndsKeepsTheLock(t *testing.T) {
 	t.Parallel()

@@ -129,6 +129,17 @@ func TestUnlockSaysThatThePermitWasGone(t *testing.T) {
 	})
 }
 
+func TestUnlockSaysThatOneOfSeveralPermitsWasGone(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		own, other := expirable(r, 3)
+		hold := r.Take(own.Permits(3))
+		require.NoError(r, other.ReleaseIDs(r.Context(), semaphore.IDs(hold)[1]))
+		require.NoError(r, hold.Err(), "only the release can find the loss")
+		require.ErrorIs(r, hold.Unlock(r.Context()), redlatch.ErrLost)
+		requireState(r, 3, 0)
+	})
+}
+
 func TestPermitsByTheirIDs(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, other := expirable(r, 3)
