@@ -34,10 +34,10 @@
 //
 // # Lease
 //
-// A re-entry with a shorter lease leaves the expiry in Redis unchanged, as in Redisson, but
-// ValidUntil uses that lease. ForceUnlock takes the values from whoever holds any. A holder that
-// loses only a part finds out at the next renewal. Inspect and HoldCount count holds of all values:
-// a holder with the count 0 has a part of them, or holds them within another set of values.
+// A re-entry with a shorter lease leaves the expiry in Redis unchanged, as in Redisson, and
+// ValidUntil too. ForceUnlock takes the values from whoever holds any. A holder that loses only a
+// part finds out at the next renewal. Inspect and HoldCount count holds of all values: a holder
+// with the count 0 has a part of them, or holds them within another set of values.
 //
 // # Names
 //

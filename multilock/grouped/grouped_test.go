@@ -204,6 +204,26 @@ func TestEntryWithAShorterLeaseEndsNoHoldEarlier(t *testing.T) {
 	fixture.Release(t, outer)
 }
 
+// The server leaves the longer lease alone, so no entry or release may take another margin from it.
+func TestManyEntriesWithAShorterLeaseKeepTheValidity(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		_, client := fixture.StartServer(t)
+		group := grouped.New(client, "accounts", "a", "b")
+		outer := fixture.Take(t, group, redlatch.WithLease(time.Hour))
+		validUntil := outer.ValidUntil()
+		for range 20 {
+			inner := fixture.TakeAs(t, outer.Context(), group, redlatch.WithLease(time.Second))
+			require.Equal(t, validUntil, outer.ValidUntil())
+			fixture.Release(t, inner)
+			require.Equal(t, validUntil, outer.ValidUntil())
+		}
+		require.NoError(t, outer.Extend(t.Context(), time.Minute))
+		require.Less(t, time.Until(outer.ValidUntil()), time.Minute, "Extend still shortens the lease")
+		fixture.Release(t, outer)
+	})
+}
+
 func TestGroupIsLostWithAnyOfItsValues(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
