@@ -46,6 +46,44 @@ func TestRenewedReadHoldOutlivesALongLeaseOfItsOwner(t *testing.T) {
 	}
 }
 
+// nestings are a renewed hold, and what its owner does again and again under that hold. Each sets
+// the lease of one side only, and the other side still needs its renewals.
+var nestings = map[string]func(t *testing.T, l *rwlock.Lock) (renewed *redlatch.Hold, enter func() (*redlatch.Hold, error)){
+	"WriterReads": func(t *testing.T, l *rwlock.Lock) (*redlatch.Hold, func() (*redlatch.Hold, error)) {
+		write := fixture.Take(t, l.Write())
+		return write, func() (*redlatch.Hold, error) { return l.Read().TryLock(write.Context()) }
+	},
+	"WriterReadsWithAShortLease": func(t *testing.T, l *rwlock.Lock) (*redlatch.Hold, func() (*redlatch.Hold, error)) {
+		write := fixture.Take(t, l.Write())
+		return write, func() (*redlatch.Hold, error) {
+			return l.Read().TryLock(write.Context(), redlatch.WithLease(5*time.Second))
+		}
+	},
+	"ReaderUnderAWriterWrites": func(t *testing.T, l *rwlock.Lock) (*redlatch.Hold, func() (*redlatch.Hold, error)) {
+		read := fixture.TakeAs(t, fixture.Take(t, l.Write()).Context(), l.Read())
+		return read, func() (*redlatch.Hold, error) { return l.Write().TryLock(read.Context()) }
+	},
+}
+
+func TestEntriesOfOneSideDoNotPostponeTheRenewalOfTheOther(t *testing.T) {
+	t.Parallel()
+	for name, nest := range nestings {
+		t.Run(name, func(t *testing.T) {
+			fixture.Virtual(t, func(t *testing.T) {
+				_, client := fixture.StartServer(t)
+				renewed, enter := nest(t, rwlock.New(client, "order:1001"))
+				for range 40 {
+					time.Sleep(time.Second)
+					inner, err := enter()
+					require.NoError(t, err)
+					fixture.Release(t, inner)
+					require.Greater(t, time.Until(renewed.ValidUntil()), 18*time.Second, "a renewal is due every 10 s")
+				}
+			})
+		})
+	}
+}
+
 // A release that leaves read holds sets their lease. That lease must not replace the writer's,
 // which a later re-entry and its release have to keep.
 func TestReleaseOfANestedReadKeepsTheChosenWriteLease(t *testing.T) {

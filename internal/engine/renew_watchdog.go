@@ -41,8 +41,10 @@ func (e *Engine) planLocked(o *ownerState, sent clock.Instant, lease time.Durati
 		r.purpose = purposeRoutine
 	}
 	due := sent.Add(lifetime.RenewAfter(e.cfg, lease, e.cfg.Trust(lease)))
-	if r.purpose == purposeCheck {
-		r.planBy(due) // a loss is suspected, so do not postpone the renewal that verifies the holds
+	// Do not postpone a renewal that verifies the holds after a suspected loss. Nor postpone that of
+	// the other sort of holds: a writer that reads in a loop would not be renewed before its very end.
+	if r.purpose == purposeCheck || o.record.MayHaveBothModes() {
+		r.planBy(due)
 	} else {
 		r.planAt(due)
 	}
