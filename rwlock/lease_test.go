@@ -6,10 +6,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rwlock"
 )
@@ -78,6 +80,41 @@ func TestEntriesOfOneSideDoNotPostponeTheRenewalOfTheOther(t *testing.T) {
 					require.NoError(t, err)
 					fixture.Release(t, inner)
 					require.Greater(t, time.Until(renewed.ValidUntil()), 18*time.Second, "a renewal is due every 10 s")
+				}
+			})
+		})
+	}
+}
+
+// A request of the owner is always under way here, so each renewal overlaps a request.
+func TestOneSideIsRenewedWhileItsOwnerKeepsEnteringTheOther(t *testing.T) {
+	t.Parallel()
+	for name, nest := range nestings {
+		t.Run(name, func(t *testing.T) {
+			fixture.Virtual(t, func(t *testing.T) {
+				relay := redistest.NewRelay(t, redistest.Start(t))
+				renewed, enter := nest(t, rwlock.New(fixture.Open(t, relay.URL()), "order:1001"))
+				relay.RoundTrip(173 * time.Millisecond)
+				began := time.Now()
+				work := func() error {
+					for time.Since(began) < 40*time.Second {
+						inner, err := enter()
+						if err != nil {
+							return err
+						}
+						if err := inner.Unlock(t.Context()); err != nil {
+							return err
+						}
+					}
+					return nil
+				}
+				workers := []*fixture.Call{fixture.Go(t, work), fixture.Go(t, work), fixture.Go(t, work)}
+				for range 40 {
+					time.Sleep(time.Second)
+					assert.Greater(t, time.Until(renewed.ValidUntil()), 18*time.Second, "a renewal is due every 10 s")
+				}
+				for _, worker := range workers {
+					worker.Succeeds()
 				}
 			})
 		})

@@ -161,7 +161,9 @@
 // Renewals do not take the request lock. Instead, the lease.Record has a counter, the epoch. It
 // grows at the end of each request that may have changed the hold count or the lease. If the epoch
 // has grown since a renewal was sent, the renewal's reply may be out of date. The engine then
-// ignores the reply where it could mislead, and renews again soon.
+// ignores the reply where it could mislead, and renews again soon. A confirmed request for an
+// owner's read holds can't shorten its write holds, nor the reverse, so the reply still counts for
+// the other sort of holds.
 //
 // # In doubt
 //

@@ -202,6 +202,8 @@ func (c *client) renew(t *rapid.T) {
 func (c *client) renewed(*rapid.T) {
 	if c.renewing && c.held && !c.inDoubt {
 		c.record.Renewed(c.epoch, c.end)
+		c.record.RenewedMode(lease.Exclusive, c.epoch, c.end)
+		c.record.RenewedMode(lease.Shared, c.epoch, c.end)
 	}
 	c.renewing = false
 }
@@ -284,5 +286,41 @@ func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 		c.conclude(&r)
 		require.Equal(t, c.until, r.ValidUntil(lease.Exclusive), name)
 		require.Equal(t, name == "no effect", r.Renewable(epoch), name)
+	}
+}
+
+func TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped(t *testing.T) {
+	t.Parallel()
+	request := func(m lease.Mode, conclude func(*lease.Record)) func(*lease.Record) {
+		return func(r *lease.Record) {
+			r.Begin(m, 1, clock.Instant(time.Second))
+			conclude(r)
+		}
+	}
+	read, write := request(lease.Shared, (*lease.Record).TookEffect), request(lease.Exclusive, (*lease.Record).TookEffect)
+	for name, c := range map[string]struct {
+		overlap []func(*lease.Record)
+		counts  bool
+	}{
+		"reads":            {[]func(*lease.Record){read, read, read}, true},
+		"a write, a read":  {[]func(*lease.Record){write, read}, false},
+		"a read, a write":  {[]func(*lease.Record){read, write}, false},
+		"a read in doubt":  {[]func(*lease.Record){request(lease.Shared, (*lease.Record).MayHaveEffect)}, false},
+		"a late reply":     {[]func(*lease.Record){read, (*lease.Record).Outdate}, false},
+		"reads after that": {[]func(*lease.Record){(*lease.Record).Outdate, read, read}, false},
+	} {
+		var r lease.Record
+		write(&r)
+		for range 254 { // the count of requests reaches its limit during the renewal
+			read(&r)
+		}
+		epoch := r.Epoch()
+		for _, step := range c.overlap {
+			step(&r)
+		}
+		require.False(t, r.RenewedMode(lease.Shared, epoch, clock.Instant(time.Minute)), name)
+		require.Equal(t, c.counts, r.RenewedMode(lease.Exclusive, epoch, clock.Instant(time.Minute)), name)
+		require.Equal(t, c.counts, r.ValidUntil(lease.Exclusive) == clock.Instant(time.Minute), name)
+		require.Equal(t, clock.Instant(time.Second), r.ValidUntil(lease.Shared), name)
 	}
 }
