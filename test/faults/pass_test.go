@@ -105,6 +105,27 @@ func TestPastOwnerEntersAgainWhatItHolds(t *testing.T) {
 	})
 }
 
+// If the next holder crashed, it would otherwise keep the lock for the hour that it never asked for.
+func TestLeaseOfAFailedExtendIsNotPassedOn(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t, func(c *config.Config) { c.HandOffWindow = time.Minute })
+		before := r.Take(r.Lock())
+		ctx, giveUp := context.WithCancel(t.Context())
+		giveUp() // so Extend makes a single try
+		r.Relay.Next(redistest.SendsScript(fixture.LockName), redistest.LoseReply())
+		require.Error(t, before.Extend(ctx, time.Hour))
+		waiter := r.Start(r.Lock())
+		r.AwaitListener()
+		settled(r)
+		fixture.RequireLease(t, r.Server, fixture.LockName, time.Hour)
+		r.Release(before)
+		after := waiter.Succeeds()
+		fixture.RequireLease(t, r.Server, fixture.LockName, config.DefaultLockWatchdogTimeout)
+		r.Release(after)
+	})
+}
+
 // A lock is passed to a waiter whose context has just ended.
 func TestPassedLockThatIsNotWantedIsReleasedBeforeTheCallReturns(t *testing.T) {
 	t.Parallel()
