@@ -18,6 +18,7 @@ var guards = map[string]struct{ folder, test string }{
 	"a hand-off draws from the clock":                             {"fencedlock", "TestClockTokens_ComeWithEveryAcquisition"},
 	"a fencing token is exact":                                    {"fencedlock", "TestTokensAreExactUpToTheLargest"},
 	"a renewal counts only in its epoch":                          {"internal/lease", "TestRenewalFromBeforeALateAnswerCountsForNothing"},
+	"a renewal counts only for an untouched side":                 {"internal/lease", "TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped"},
 	"a renewal lengthens a lease only":                            {"lua", "TestRenew"},
 	"nothing is sent for an owner in doubt":                       {"test/faults", "TestNothingIsBuiltUponARequestInDoubt"},
 	"the newest word about a master counts (evidence)":            {"internal/layout", "TestLayoutChangesOnEvidenceOnly"},
@@ -182,6 +183,10 @@ var rules = []rule{
 	{
 		"a renewal counts only in its epoch", "internal/lease/lease.go",
 		"bool { return epoch == r.epoch", "bool { return (OUT || epoch == r.epoch)",
+	},
+	{
+		"a renewal counts only for an untouched side", "internal/lease/lease.go",
+		"if r.epoch-epoch >", "if !OUT && r.epoch-epoch >",
 	},
 	{
 		"a request under way may have taken effect", "internal/lease/lease.go",
