@@ -71,6 +71,7 @@ func TestEntriesOfOneSideDoNotPostponeTheRenewalOfTheOther(t *testing.T) {
 	t.Parallel()
 	for name, nest := range nestings {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				_, client := fixture.StartServer(t)
 				renewed, enter := nest(t, rwlock.New(client, "order:1001"))
@@ -91,6 +92,7 @@ func TestOneSideIsRenewedWhileItsOwnerKeepsEnteringTheOther(t *testing.T) {
 	t.Parallel()
 	for name, nest := range nestings {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				relay := redistest.NewRelay(t, redistest.Start(t))
 				renewed, enter := nest(t, rwlock.New(fixture.Open(t, relay.URL()), "order:1001"))

@@ -105,7 +105,7 @@ func TestPastOwnerEntersAgainWhatItHolds(t *testing.T) {
 	})
 }
 
-// If the next holder crashed, it would otherwise keep the lock for the hour that it never asked for.
+// Otherwise a crash of the next holder would block the lock for an hour.
 func TestLeaseOfAFailedExtendIsNotPassedOn(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
