@@ -125,11 +125,11 @@ else
 	@$(call tested,.,test,$(TESTFLAGS) $(if $(EVERYTHING),./interop $$(go list -tags extras ./... | grep -vxF "$$(go list $(WITHOUT_RACE) $(NEED_IDLE) ./test/smoke)"),$(PKGS)))
 endif
 
-# The race detector makes these several times slower. The fleets and the simulation repeat calls
-# that it sees in other tests, and the others test Lua and text. The failovers would take a quarter
-# of an hour: the detector sees all of them in test-long, and here those of RACED_FAILOVERS.
+# The race detector makes these several times slower. The fleets, the simulation and test/leases
+# repeat calls that it sees in other tests, and the others test Lua and text. The failovers would
+# take a quarter of an hour: the detector sees all in test-long, and here those of RACED_FAILOVERS.
 # internal/window runs both ways, because its model of a fleet is built only without the detector.
-WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./lua ./test/docs
+WITHOUT_RACE := ./test/turns ./test/overload ./test/failover ./test/sim ./test/leases ./lua ./test/docs
 test-fleets: export REDLATCH_RACE_BUILT = 1
 test-fleets:
 	@$(call tested,.,fleets,$(NORACE) $(WITHOUT_RACE) ./internal/window)

@@ -201,6 +201,6 @@
 // # Tests
 //
 // Most tests of this package are in test/faults (lost replies and renewals), test/life (the end of
-// holds), test/tickets and test/validity. Each kind of lock, such as rlock, also runs the contract
-// in internal/testkit/locktest, and test/sim tries random faults.
+// holds), test/tickets, test/leases and test/validity. Each kind of lock, such as rlock, also runs
+// the contract in internal/testkit/locktest, and test/sim tries random faults.
 package engine

@@ -1,0 +1,275 @@
+package leases_test
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/redlatch/redlatch"
+)
+
+// This file is the model: what guarantees.md, tickets.md, and the comments of the options and of
+// package rlock promise about a lease. It sends nothing, and does not look at the servers.
+
+var never = time.Date(3000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.Time.Compare) }
+func latest(times ...time.Time) time.Time   { return slices.MaxFunc(times, time.Time.Compare) }
+
+// promise bounds a lease. The zero promise says that there is no lease.
+type promise struct {
+	valid time.Time // ValidUntil is no earlier
+	least time.Time // the lease ends no earlier on the server
+	most  time.Time // and no later, unless the watchdog renews it
+}
+
+// longer is the promise for whichever of two leases ends later.
+func longer(a, b promise) promise {
+	return promise{latest(a.valid, b.valid), latest(a.least, b.least), latest(a.most, b.most)}
+}
+
+// either is the promise for one of two leases, if nobody knows which.
+func either(a, b promise) promise {
+	return promise{earliest(a.valid, b.valid), earliest(a.least, b.least), latest(a.most, b.most)}
+}
+
+// call is one call of the library. Its request was sent and has run between began and ended.
+type call struct {
+	began, ended time.Time
+	delay        time.Duration                           // no request has reached its server sooner
+	trust        func(lease time.Duration) time.Duration // the lease less its margin
+	err          error
+	// disturbed is true if the call may have failed, or may have repeated or undone a request.
+	disturbed bool
+}
+
+// lease is the promise for a lease that the call has set.
+func (c call) lease(d time.Duration) promise {
+	return promise{c.began.Add(c.trust(d)), c.began.Add(d), c.ended.Add(d)}
+}
+
+// rest is the promise for the rest of an earlier lease, which the call has set again.
+func (c call) rest(p promise) promise {
+	if p.least.After(c.began) {
+		p.valid = c.lease(p.least.Sub(c.began)).valid
+	}
+	return p
+}
+
+// terms are the options of an acquisition.
+type terms struct {
+	lease, maxHold, minHold time.Duration
+}
+
+// first is the lease before any renewal.
+func (t terms) first() time.Duration {
+	return cmp.Or(t.lease, min(cmp.Or(t.maxHold, watchdog), watchdog))
+}
+
+func (t terms) choosesLease() bool { return t.lease > 0 || t.maxHold > 0 }
+
+// hold is a hold with what was promised for it.
+type hold struct {
+	*redlatch.Hold
+	claim
+	number  int
+	owner   *owner
+	watched bool
+	limit   promise // when its MaxHold stops the watchdog; zero without a MaxHold
+	own     promise // the lease of a read hold; exclusive holds share that of their owner
+	// fixed is true if WithLease or Extend has given the hold a lease that re-entries must keep.
+	// mayBeFixed is also true after a failed Extend.
+	fixed, mayBeFixed bool
+	expired           bool // it was lost during a call, which then owes it nothing
+}
+
+// owner has the holds of one owner that are not unlocked yet, oldest first.
+type owner struct {
+	exclusive
+	process process
+	holds   []*hold
+
+	renewedUntil time.Time // no renewal so far has set a later end
+	readsUntil   time.Time // no read hold so far has raised the lock's TTL to a later end
+	// due is when the first renewal after the last call is due at the latest, by hold.reads.
+	due map[bool]time.Time
+	// spared is until when the owner's holds may be lost although the watchdog runs.
+	spared time.Time
+	// checked is true if the client may read the lease from the server. It does so after a hand-off,
+	// and after the loss of the other side of a read/write lock.
+	checked  bool
+	extended bool // Extend was called
+}
+
+// exclusive is what an owner's exclusive holds share.
+type exclusive struct {
+	lease   promise
+	chosen  promise // the last lease that a caller has chosen
+	minHold promise
+	// restarts has the lease that a release starts anew, or 0 if a release keeps the chosen lease.
+	// After a disturbed call it has each possibility.
+	restarts []time.Duration
+}
+
+// promised returns the lease of the owner's read holds, or of its exclusive holds.
+func (o *owner) promised(reads bool) (p promise) {
+	if !reads {
+		p = longer(o.lease, o.minHold)
+	}
+	for _, h := range o.holds {
+		if reads && h.reads {
+			p = longer(p, h.own)
+		}
+	}
+	p.most = latest(p.most, o.renewedUntil)
+	return p
+}
+
+func (o *owner) has(reads bool) bool {
+	return slices.ContainsFunc(o.holds, func(h *hold) bool { return h.reads == reads })
+}
+
+// enter applies an exclusive acquisition. The new hold is not among o.holds yet.
+func (o *owner) enter(c call, rule reentry, t terms) {
+	own := c.lease(t.first())
+	next := own
+	switch before := o.promised(false); {
+	case !o.has(false):
+		o.exclusive = exclusive{}
+	case rule == adds: // to the time that is left, which for the client is the validity
+		next = c.lease(max(before.valid.Sub(c.began), 0) + t.first())
+		next.most = latest(before.most, o.promised(true).most, c.ended).Add(t.first())
+	case rule == keepsLongest:
+		next = longer(own, before)
+	}
+	if t.minHold > 0 {
+		minHold := c.lease(t.minHold)
+		minHold.least = minHold.least.Add(c.delay) // it counts from the server's grant
+		o.minHold = longer(o.minHold, minHold)
+	}
+	if !t.choosesLease() {
+		o.lease = longer(next, c.rest(o.kept()))
+		o.restarts = []time.Duration{0}
+		return
+	}
+	o.lease = next
+	o.chosen = promise{least: latest(own.least, next.valid), most: latest(next.most, o.minHold.most)}
+	o.restarts = []time.Duration{t.first()}
+}
+
+// kept is the chosen lease for as long as a hold relies on it.
+func (o *owner) kept() (p promise) {
+	for _, h := range o.holds {
+		if h.fixed && !h.reads && !h.expired {
+			p.least = o.chosen.least
+		}
+		if h.mayBeFixed && !h.reads {
+			p.most = o.chosen.most
+		}
+	}
+	return p
+}
+
+// extend applies an Extend of an exclusive hold.
+func (o *owner) extend(c call, lease time.Duration) {
+	o.lease = c.lease(lease)
+	o.chosen = promise{least: o.lease.least, most: latest(o.lease.most, o.minHold.most)}
+	o.restarts = []time.Duration{lease}
+}
+
+// release applies a release that leaves exclusive holds. The released hold has left o.holds.
+func (o *owner) release(c call, rule reentry) {
+	before := *o
+	for i, restart := range o.restarts {
+		lease, chosen := c.lease(restart), c.lease(restart)
+		if restart == 0 {
+			lease, chosen = longer(c.lease(watchdog), c.rest(before.kept())), before.chosen
+		}
+		if i > 0 {
+			lease, chosen = either(lease, o.lease), either(chosen, o.chosen)
+		}
+		o.lease, o.chosen = lease, chosen
+	}
+	if rule == keepsLongest {
+		o.lease = longer(o.lease, before.lease)
+	}
+}
+
+// shortestRestart returns the shortest lease that a release can set.
+func (o *owner) shortestRestart() time.Duration {
+	shortest := watchdog
+	for _, restart := range o.restarts {
+		shortest = min(shortest, cmp.Or(restart, watchdog))
+	}
+	return shortest
+}
+
+// maybe applies a change that may or may not have happened.
+func (o *owner) maybe(change func()) {
+	before := o.exclusive
+	change()
+	restarts := slices.Concat(before.restarts, o.restarts)
+	slices.Sort(restarts)
+	o.exclusive = exclusive{
+		lease: either(before.lease, o.lease), chosen: either(before.chosen, o.chosen),
+		minHold: either(before.minHold, o.minHold), restarts: slices.Compact(restarts),
+	}
+}
+
+// leaseSet records that a call has set the lease of the read holds, or of the exclusive holds. The
+// watchdog renews a lease after a third of its timeout, and a longer lease near its end.
+func (o *owner) leaseSet(c call, reads bool) {
+	for _, h := range o.holds {
+		// Such a call renews the read holds, also if the MaxHold of an earlier hold has passed.
+		if reads && h.reads && h.watched && h.limit == (promise{}) {
+			h.own.most = latest(h.own.most, c.ended.Add(watchdog))
+			o.readsUntil = latest(o.readsUntil, h.own.most)
+		}
+	}
+	o.due[reads] = latest(c.ended.Add(watchdog/3), o.promised(reads).most.Add(-2*watchdog/3))
+}
+
+// watchedUntil returns until when the watchdog certainly renews a hold. The MaxHold of an earlier
+// hold also applies to a hold without a limit of its own.
+func (h *hold) watchedUntil() time.Time {
+	if !h.watched {
+		return time.Time{}
+	}
+	if h.limit != (promise{}) {
+		return h.limit.least
+	}
+	until := never
+	for _, outer := range h.earlier() {
+		if outer.limit != (promise{}) {
+			until = earliest(until, outer.limit.least)
+		}
+	}
+	return until
+}
+
+// renewableUntil returns the latest end that a renewal for this hold can have set by now.
+func (h *hold) renewableUntil(now time.Time) time.Time {
+	if !h.watched {
+		return time.Time{}
+	}
+	if h.limit != (promise{}) {
+		return earliest(now, h.limit.most).Add(watchdog)
+	}
+	end := now.Add(watchdog)
+	for _, outer := range h.earlier() {
+		if outer.limit != (promise{}) { // renewals go on as long as they do not prolong that hold
+			end = earliest(end, latest(outer.limit.most.Add(watchdog), h.owner.promised(outer.reads).most))
+		}
+	}
+	return end
+}
+
+func (h *hold) earlier() []*hold { return h.owner.holds[:slices.Index(h.owner.holds, h)] }
+
+// ticket is a ticket with what was promised for it.
+type ticket struct {
+	claim
+	text     string
+	lease    promise
+	detached promise // the lease of Detach, which a failed Resume can set again
+}
