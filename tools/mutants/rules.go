@@ -322,8 +322,8 @@ var rules = []rule{
 		"if s.Counts[m] > 0 {", "if !OUT && s.Counts[m] > 0 {",
 	},
 	{
-		"planned work: a renewal counts beside a request that waits", "internal/lease/lease.go",
-		"&& len(r.states) == 1 }", "&& len(r.states) == 1 && !(OUT && r.inFlight) }",
+		"planned work: a renewal counts beside a request that waits", "internal/engine/renew_reply.go",
+		"\tcase err != nil:", "case OUT && err == nil && !o.record.Unchanged(r.epoch):\ne.renewSoonLocked(o)\nreturn 0\ncase err != nil:",
 	},
 	{
 		"planned work: replicas are awaited while a slot moves", "internal/replication/guard.go",
