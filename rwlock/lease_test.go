@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -139,6 +140,21 @@ func TestReleaseOfANestedReadKeepsTheChosenWriteLease(t *testing.T) {
 		fixture.RequireLease(t, server, "order:1001", lease)
 		require.WithinDuration(t, validUntil, write.ValidUntil(), time.Second)
 		fixture.Release(t, write)
+	})
+}
+
+// The read hold has a lease of its own, so it is no reason to keep that of a released write hold.
+func TestChosenWriteLeaseEndsWithItsHoldBesideAFixedRead(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		server, client := fixture.StartServer(t)
+		l := rwlock.New(client, "order:1001")
+		outer := fixture.Take(t, l.Write(), redlatch.WithLease(time.Hour))
+		inner := fixture.TakeAs(t, outer.Context(), l.Write())
+		read := fixture.TakeAs(t, outer.Context(), l.Read(), redlatch.WithLease(10*time.Second))
+		fixture.Release(t, outer)
+		fixture.RequireLease(t, server, "order:1001", config.DefaultLockWatchdogTimeout)
+		fixture.Release(t, read, inner)
 	})
 }
 

@@ -33,6 +33,7 @@ func (s *sequence) add(o *owner, c call, e entry, got *redlatch.Hold) *hold {
 		o.enter(c, s.reentry, e.terms)
 		s.minHold = longer(s.minHold, o.minHold)
 	}
+	h.missing = s.missing(h.claim)
 	o.holds = append(o.holds, h)
 	o.leaseSet(c, h.reads)
 	return h
@@ -130,10 +131,11 @@ func (s *sequence) collect(w *waiter) {
 	}
 }
 
-// callUnder is call for a hold, and for a call that sets the given lease. atRisk is true if the
-// owner's holds may have expired during the call. The model then forgets those that have.
+// callUnder is call for a hold, and for a call that sets the given lease. If the owner's holds may
+// have expired during the call, the call counts as disturbed, and owes those holds nothing.
 func (s *sequence) callUnder(h *hold, lease time.Duration, what string, f func(context.Context) error) call {
-	valid := time.Now().Add(s.leastTrust(lease))
+	// Any call can end with a release, which starts a chosen lease anew.
+	valid := time.Now().Add(s.leastTrust(min(lease, h.owner.shortestRestart())))
 	for _, other := range h.owner.holds {
 		valid = earliest(valid, other.ValidUntil())
 	}
@@ -247,7 +249,7 @@ func (s *sequence) applyExtend(h *hold, c call, lease time.Duration, extended bo
 
 func (s *sequence) unlock(h *hold) {
 	o, lost := h.owner, h.Err() != nil
-	c := s.callUnder(h, o.shortestRestart(), fmt.Sprint("Unlock hold ", h.number), h.Unlock)
+	c := s.callUnder(h, watchdog, fmt.Sprint("Unlock hold ", h.number), h.Unlock)
 	s.succeeded(c, "Unlock", watchdog)
 	wasLimited := h.limit != (promise{}) && h.limit.least.Before(c.ended)
 	s.remove(h)

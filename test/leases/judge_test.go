@@ -42,6 +42,11 @@ func (s *sequence) ends(c claim) (ends []time.Time) {
 	return ends
 }
 
+// missing counts the members whose servers do not have a claim.
+func (s *sequence) missing(c claim) int {
+	return len(slices.DeleteFunc(s.ends(c), func(end time.Time) bool { return !end.IsZero() }))
+}
+
 // look lets all that is due at this instant happen, and then checks what must be true at any time.
 func (s *sequence) look() {
 	synctest.Wait()
@@ -97,6 +102,9 @@ func (s *sequence) judgeHold(h *hold) {
 	p := h.owner.promised(h.reads)
 	if h.owner.checked { // see tolerance
 		p.valid = p.valid.Add(-lag)
+		if s.reentry == adds { // to the validity
+			p.least = p.least.Add(-lag)
+		}
 	}
 	p = longer(p, s.renewals(h))
 	valid, ends := h.ValidUntil(), s.ends(h.claim)
@@ -106,6 +114,9 @@ func (s *sequence) judgeHold(h *hold) {
 	}
 	s.judgeLeast(h.describe("the server's lease"), ends[s.spare], p.least)
 	s.judgeMost(h.describe("ValidUntil"), valid, p.most)
+	if s.outages && !s.hasFaults && !h.watched && s.missing(h.claim) < h.missing {
+		s.fail("hold %d has a fixed lease, and has taken a member later", h.number)
+	}
 	longest := ends[len(ends)-1]
 	if s.spare > 0 && (h.owner.extended || !s.outages) { // the minority may have missed a change
 		longest = ends[s.spare]

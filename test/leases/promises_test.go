@@ -75,6 +75,7 @@ type hold struct {
 	number  int
 	owner   *owner
 	watched bool
+	missing int     // how many members it lacked at first
 	limit   promise // when its MaxHold stops the watchdog; zero without a MaxHold
 	own     promise // the lease of a read hold; exclusive holds share that of their owner
 	// fixed is true if WithLease or Extend has given the hold a lease that re-entries must keep.
@@ -257,7 +258,8 @@ func (h *hold) renewableUntil(now time.Time) time.Time {
 	}
 	end := now.Add(watchdog)
 	for _, outer := range h.earlier() {
-		if outer.limit != (promise{}) { // renewals go on as long as they do not prolong that hold
+		// Renewals go on as long as they do not prolong that hold.
+		if outer.limit != (promise{}) && outer.Err() == nil {
 			end = earliest(end, latest(outer.limit.most.Add(watchdog), h.owner.promised(outer.reads).most))
 		}
 	}

@@ -228,8 +228,8 @@ func (s *sequence) disturb(cancel func(), roundTrip time.Duration) (end func()) 
 	}
 }
 
-// strike gives the relay's next script an action, and then calls struck. Unlike a trap of the relay,
-// it can be withdrawn.
+// strike gives the relay's next script an action, and then calls struck. Unlike a trap of the
+// relay, it can be withdrawn.
 func strike(relay *redistest.Relay, action redistest.Action, struck func()) {
 	done := false
 	relay.OnRequest(func(command []string) redistest.Action {

@@ -19,6 +19,7 @@ const (
 	nesting theme = iota
 	queueing
 	detaching
+	mixing // no step is favoured
 )
 
 func (k kind) themes() []theme {
@@ -28,6 +29,9 @@ func (k kind) themes() []theme {
 	}
 	if k.detaches {
 		themes = append(themes, detaching)
+	}
+	if k.outages {
+		themes = append(themes, mixing)
 	}
 	if k.reads {
 		themes = append(themes, nesting, nesting)
