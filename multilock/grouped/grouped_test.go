@@ -224,6 +224,26 @@ func TestManyEntriesWithAShorterLeaseKeepTheValidity(t *testing.T) {
 	})
 }
 
+// The server gets its old fields back, as at a new master that has missed the Extend.
+func TestEntryWithAShorterLeaseRestoresTheMarginOfAMissedLease(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		server, client := fixture.StartServer(t)
+		group := grouped.New(client, "accounts", "a")
+		outer := fixture.Take(t, group, redlatch.WithLease(time.Minute))
+		before := server.Do(t, "HGETALL", "accounts").Map()
+		require.NoError(t, outer.Extend(t.Context(), time.Hour))
+		for field, value := range before {
+			server.Do(t, "HSET", "accounts", field, value)
+		}
+		server.Do(t, "PEXPIRE", "accounts", "60000")
+		fixture.Release(t, fixture.TakeAs(t, outer.Context(), group, redlatch.WithLease(time.Second)))
+		ttl := time.Duration(server.Do(t, "PTTL", "accounts").Int()) * time.Millisecond
+		require.InDelta(t, 36*time.Second, ttl-time.Until(outer.ValidUntil()), float64(time.Second))
+		fixture.Release(t, outer)
+	})
+}
+
 func TestGroupIsLostWithAnyOfItsValues(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
