@@ -130,7 +130,9 @@ func (s *sequence) lease() time.Duration {
 	if s.chance(16) {
 		return s.between(time.Millisecond, tooShort)
 	}
-	return oneOf(s, s.between(2*tooShort, watchdog), s.between(watchdog, 3*watchdog), s.between(time.Minute, time.Hour))
+	// Half of the short leases end before a renewal that was planned for the watchdog's lease.
+	short := s.between(3*tooShort/2, oneOf(s, watchdog/3, watchdog))
+	return oneOf(s, short, s.between(watchdog, 3*watchdog), s.between(time.Minute, time.Hour))
 }
 
 // entry is an acquisition that is about to be made.
