@@ -60,6 +60,11 @@ type Session struct {
 	workers         sync.WaitGroup // counts the goroutines that Go and GoLocked have started
 	done            chan struct{}  // closed when the clean-up after Close has finished
 
+	// eventsLife ends the goroutine of Events. It outlasts Life, because the end of Life makes the
+	// workers log what they give up.
+	eventsLife context.Context
+	stopEvents context.CancelFunc
+
 	// connected is closed once Servers is set. With LazyOpen that can be after Open has returned.
 	connected chan struct{}
 	// refused is closed when a server rejects a connection attempt with a permanent error, such as a
@@ -139,6 +144,7 @@ func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology))
 	s.Outages = &Outages{session: s, begun: make(chan struct{}, 1), open: make(map[string]*outage)}
 	s.overloads = overloads{session: s, open: make(map[*topology.Node]*overload)}
 	s.Life, s.cancelLife = context.WithCancel(context.Background())
+	s.eventsLife, s.stopEvents = context.WithCancel(context.Background())
 	s.markRefused = sync.OnceFunc(func() { close(s.refused) })
 	for class := range s.rejecting {
 		s.rejecting[class] = make(chan struct{})
@@ -152,7 +158,7 @@ func New(cfg config.Config, o Options, connectedLocked func(*topology.Topology))
 // immediately and connects in the background. ctx bounds only the opening, not the session's life.
 // After an error the caller need not call Close.
 func (s *Session) Open(ctx context.Context) error {
-	s.Events.Run(s.Life.Done())
+	s.Events.Run(s.eventsLife.Done())
 	for _, warning := range s.Config.Doubts() {
 		s.Log.Warn("the Java service may mean another lock; FileOptions.Strict refuses its file", "reason", warning.String())
 	}
@@ -176,6 +182,7 @@ func (s *Session) Open(ctx context.Context) error {
 	servers, err := s.connect(ctx, options)
 	if err != nil {
 		s.cancelLife()
+		s.stopEvents()
 		s.Events.AwaitEnd()
 		return err
 	}

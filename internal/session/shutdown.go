@@ -159,6 +159,7 @@ func (s *Session) cleanUp() {
 	s.cancelLife()
 	s.Mu.Unlock()
 	s.workers.Wait()
+	s.stopEvents()
 	s.Events.AwaitEnd()
 	if s.Servers != nil {
 		s.Servers.Close()

@@ -3,11 +3,13 @@ package observe_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/ref"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
@@ -69,4 +71,21 @@ func TestHoldsThatCloseEndsAreNoLossInTheLog(t *testing.T) {
 	require.NoError(t, client.Close())
 	require.ErrorIs(t, hold.Err(), redlatch.ErrClosed)
 	require.Empty(t, logs.String())
+}
+
+// Such a line can say that a release was given up, and that its permits never come back.
+func TestWhatAGoroutineLogsWhileCloseStopsItIsWritten(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		logs := &fixture.LogBuffer{}
+		client := fixture.Client(t, config.Config{Servers: config.Single(redistest.Start(t).URL())}, nil, logs.Option())
+		s := ref.SessionOf(client)
+		s.Go(func() {
+			<-s.Life.Done()
+			time.Sleep(time.Millisecond) // the goroutine of the log gets to run first
+			s.Log.Warn("the last line")
+		})
+		require.NoError(t, client.Close())
+		require.Equal(t, 1, logs.Count("the last line"))
+	})
 }
