@@ -69,5 +69,8 @@ func TestOnlyAnExclusiveHolderLeads(t *testing.T) {
 			require.ErrorIs(t, leader.Watch(t.Context(), lock, time.Second, func(leader.Leader) {}), errors.ErrUnsupported)
 		}
 		require.ErrorContains(t, leader.Watch(t.Context(), rw.Write(), 0, func(leader.Leader) {}), "interval")
+		ctx, stop := context.WithCancel(t.Context())
+		err = leader.Watch(ctx, rw.Write(), time.Millisecond, func(leader.Leader) { stop() })
+		require.ErrorIs(t, err, context.Canceled, "the shortest interval is allowed")
 	})
 }

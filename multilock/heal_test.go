@@ -174,6 +174,34 @@ func TestRedWaiterGetsItsTurnBesideALoop(t *testing.T) {
 	}
 }
 
+// Two callers take turns on each member alone, so no majority is ever free at one moment.
+func TestRedWaiterCollectsMembersThatChangeOwners(t *testing.T) {
+	t.Parallel()
+	const section = time.Second
+	synctest.Test(t, func(t *testing.T) {
+		s := newInMemory(t, 3)
+		ours := s.red(config.Config{})
+		ctx, stop := context.WithCancel(t.Context())
+		var loops sync.WaitGroup
+		defer loops.Wait()
+		defer stop()
+		for _, member := range slices.Repeat(s.members(config.Config{}), 2) {
+			loops.Go(func() {
+				for ctx.Err() == nil {
+					_ = redlatch.Do(ctx, member, func(context.Context) error {
+						time.Sleep(section/2 + rand.N(section))
+						return nil
+					})
+				}
+			})
+		}
+		for range 10 {
+			time.Sleep(section + rand.N(section))
+			fixture.Release(t, fixture.Take(t, ours, redlatch.WithWait(15*section)))
+		}
+	})
+}
+
 // Callers that come and go have the free member nearly all the time, each for a moment.
 func TestRedHoldHealsBesideAStreamOfAttempts(t *testing.T) {
 	t.Parallel()
@@ -193,6 +221,29 @@ func TestRedHoldHealsBesideAStreamOfAttempts(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		requireHas(t, hold, members[0])
+	})
+}
+
+func TestMemberThatWasTakenAgainIsWatchedLikeTheOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newInMemory(t, 3)
+		members := s.members(config.Config{})
+		hold := fixture.Take(t, multilock.NewRed(members...))
+		for range 2 {
+			s[0].Lose()
+			time.Sleep(healTime)
+			requireHas(t, hold, members[0])
+		}
+		forceUnlock(t, members[1])
+		synctest.Wait() // the hold has found that it still has a majority
+		forceUnlock(t, members[0])
+		synctest.Wait()
+		select {
+		case <-hold.Lost():
+		default:
+			require.Fail(t, "the hold has not noticed that its majority is gone")
+		}
 	})
 }
 

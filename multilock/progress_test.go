@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -107,5 +108,56 @@ func TestFrozenMinorityDoesNotEndAShortWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lock := redWithOneFrozen(t)
 		fixture.Release(t, fixture.Take(t, lock, redlatch.WithWait(time.Millisecond), redlatch.WithLease(time.Minute)))
+	})
+}
+
+// No single wait exceeds the budget, but the first two waits together do.
+func TestWaitsForSeveralMembersShareOneBudget(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		other := server.Client()
+		b, c := fixture.Take(t, rlock.New(other, "b")), fixture.Take(t, rlock.New(other, "c"))
+		call := fixture.Start(t, all(server.Client(), "a", "b", "c").InTurn().Paced(time.Second))
+		time.Sleep(600 * time.Millisecond)
+		fixture.Release(t, b)
+		time.Sleep(300 * time.Millisecond)
+		require.ElementsMatch(t, []string{"a", "b", "c"}, fixture.Locks(server.Keys()))
+		time.Sleep(200 * time.Millisecond)
+		require.Equal(t, []string{"c"}, fixture.Locks(server.Keys()))
+		fixture.Release(t, c)
+		fixture.Release(t, call.Succeeds())
+	})
+}
+
+// noting is a user's locker that records whether each call claims the priority of a call that the
+// server has already worked for.
+type noting struct {
+	redlatch.Locker
+	continues *[]bool
+}
+
+func (l noting) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	params, err := acquire.Parse(opts, 0)
+	if err != nil {
+		return nil, err
+	}
+	*l.continues = append(*l.continues, params.Continues)
+	return l.Locker.TryLock(ctx, opts...)
+}
+
+// With that priority for the first member too, multi-locks would pass single calls in an overload.
+func TestOnlyMembersAfterTheFirstPassThrottledCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var continues []bool
+		var members []redlatch.Locker
+		for _, lock := range plain(redlatchtest.New(t).Client(), "a", "b", "c") {
+			members = append(members, noting{lock, &continues})
+		}
+		hold, err := multilock.New(members...).TryLock(t.Context())
+		require.NoError(t, err)
+		fixture.Release(t, hold)
+		require.Equal(t, []bool{false, true, true}, continues)
 	})
 }

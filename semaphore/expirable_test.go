@@ -59,6 +59,20 @@ func TestPermitIsRenewedAndComesBackAfterACrash(t *testing.T) {
 	})
 }
 
+// After the pause, the watchdog finds a hold whose renewal is due and whose validity is over.
+func TestPermitsAreRenewedAfterAPauseHasEndedAnEarlierHold(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		own, _ := expirable(r, 2)
+		earlier := r.Take(own)
+		ref.SessionOf(r.Client).Clock.Suspended(time.Minute)
+		r.IsLost(earlier, redlatch.ErrLost)
+		later := r.Take(own)
+		time.Sleep(2 * config.DefaultLockWatchdogTimeout)
+		require.NoError(r, later.Err())
+		r.Release(later)
+	})
+}
+
 func TestContextEndsAMarginBeforeTheLease(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, _ := expirable(r, 9)

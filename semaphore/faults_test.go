@@ -369,3 +369,18 @@ func TestPendingReleaseOutlastsOnlyRefusalsThatPass(t *testing.T) {
 		})
 	}
 }
+
+// Such a permit never comes back, so the operator must learn of it.
+func TestPendingReleaseThatCloseGivesUpIsLogged(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		var log fixture.LogBuffer
+		client := fixture.Client(r, config.Config{Servers: config.Single(r.Relay.URL())}, nil, log.Option())
+		r.Relay.OnRequest(func([]string) redistest.Action {
+			return redistest.AnswerError("BUSY Redis is busy running a script.")
+		})
+		require.ErrorIs(r, semaphore.New(client, name).Release(r.Context(), 1), redlatch.ErrPending)
+		require.NoError(r, client.Close())
+		require.Equal(r, 1, log.Count("has given up a change"), log.String())
+		require.Zero(r, client.Stats().InDoubt)
+	})
+}

@@ -32,7 +32,6 @@ func TestBadInputIsRefusedAtOnceAndChangesNothing(t *testing.T) {
 		}
 		for words, err := range map[string]error{
 			"WithMinHold":       second(e.Lock(ctx, redlatch.WithMinHold(time.Second))),
-			"NewExpirable":      s.Acquire(ctx, 1, redlatch.WithLease(time.Second)),
 			"no id of a permit": e.ReleaseIDs(ctx, id, "abc"),
 			"named twice":       e.ReleaseIDs(ctx, id, strings.ToUpper(id)),
 			"lease 0s":          e.UpdateLease(ctx, id, 0),
@@ -43,6 +42,11 @@ func TestBadInputIsRefusedAtOnceAndChangesNothing(t *testing.T) {
 			"TrySetPermits":     second(semaphore.NewExpirable(r.Client, "never set").TryLock(ctx)),
 		} {
 			require.ErrorContains(r, err, words)
+		}
+		for i, option := range []redlatch.AcquireOption{
+			redlatch.WithLease(time.Second), redlatch.WithMaxHold(time.Second), redlatch.WithMinHold(time.Second), redlatch.WithNote("mine"),
+		} {
+			require.ErrorContains(r, s.Acquire(ctx, 1, option), "NewExpirable", "option %d", i)
 		}
 		require.ErrorIs(r, second(e.Permits(4).Lock(ctx)), semaphore.ErrExceedsTotal)
 		hold := r.Take(e.Permits(3))

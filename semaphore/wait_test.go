@@ -160,6 +160,47 @@ func TestReleaseWakesOtherClientsOnceMoreWhilePermitsAreFree(t *testing.T) {
 	})
 }
 
+func TestEachReleaseGetsItsOwnSecondMessage(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		own, other := plain(r, 0)
+		call := startAcquire(r, other, 3)
+		awaitWaiters(r, r.Other, 1)
+		reminders := countScripts(r, "semaphore_remind")
+		for releases := 1; releases <= 2; releases++ {
+			require.NoError(r, own.Release(r.Context(), 1))
+			r.Until(func() bool { return reminders() == releases }, "no reminder follows release %d", releases)
+		}
+		require.NoError(r, own.Release(r.Context(), 1))
+		call.Succeeds()
+	})
+}
+
+// Without the warning, a forgotten TrySetPermits looks like a service that hangs for no reason.
+func TestFirstWaitForASemaphoreThatWasNeverSetIsLogged(t *testing.T) {
+	virtual(t, func(r *fixture.Fixture) {
+		var log fixture.LogBuffer
+		s := semaphore.New(fixture.Client(r, config.Config{Servers: config.Single(r.Server.URL())}, nil, log.Option()), name)
+		require.ErrorIs(r, s.TryAcquire(r.Context(), 1), redlatch.ErrNotAcquired)
+		time.Sleep(100 * ms) // the log is written in the background
+		require.Zero(r, log.Count("TrySetPermits"), "a single attempt does not wait")
+		for range 2 {
+			require.ErrorIs(r, s.Acquire(r.Context(), 1, redlatch.WithWait(time.Second)), redlatch.ErrNotAcquired)
+		}
+		require.Equal(r, 1, log.Count("TrySetPermits"), log.String())
+	})
+}
+
+// A waiter of an older release has reserved the free permits.
+func TestSingleAndLastAttemptsTakeReservedPermits(t *testing.T) {
+	eachKind(t, func(r *fixture.Fixture, of func(*redlatch.Client) section) {
+		plain(r, 2)
+		for _, wait := range []time.Duration{0, time.Second} {
+			r.Server.Do(r, "SET", "redisson_unlock_latch:{"+name+"}:reserved", "1 3 older", "PX", "60000")
+			require.NoError(r, of(r.Client)(r.Context(), 1, func() {}, redlatch.WithWait(wait)), "with a wait of %v", wait)
+		}
+	})
+}
+
 func TestWaiterFindsPermitsWithoutAMessage(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own := semaphore.New(r.Client, name)

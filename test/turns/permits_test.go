@@ -177,3 +177,19 @@ func TestServicesInGoAndJavaShareASemaphore(t *testing.T) {
 		})
 	}
 }
+
+// After a turn, Go leaves the permits to Java for as long as the turn has lasted, spread over all
+// permits. Without that pause Java starves, and with a longer pause the permits stay idle.
+func TestNearGoAndDistantJavaTakeTurnsWithPermits(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ total, inGo, inJava int }{{1, 120, 60}, {4, 660, 280}} {
+		virtual(t, func(t *testing.T, n *network) {
+			n.setFree(c.total)
+			got := n.run(2*time.Second,
+				service{callers: c.total, lock: permitsOf(c.total), trip: ms},
+				service{callers: c.total, java: &java{permits: true, expiring: true}, trip: 5 * ms})
+			require.Greater(t, got[0].sections, c.inGo, "in Go, with %d permits", c.total)
+			require.Greater(t, got[1].sections, c.inJava, "in Java, with %d permits", c.total)
+		})
+	}
+}
