@@ -84,6 +84,7 @@ func TestExtendIsBlockedOnlyWithinTwoMinutes(t *testing.T) {
 	t.Parallel()
 	for late, twoOwners := range map[time.Duration]bool{115 * time.Second: false, 130 * time.Second: true} {
 		t.Run(late.String(), func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				r := fixture.New(t, fixture.Watchdog(time.Hour))
 				hold := r.Take(r.Lock())

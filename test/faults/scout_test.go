@@ -24,8 +24,8 @@ func writeLock(c *redlatch.Client) redlatch.Locker { return rwlock.New(c, fixtur
 
 func (s *stage) crash(c *redlatch.Client) {
 	s.server.Down()
+	defer s.server.Up()
 	assert.NoError(s, c.Close())
-	s.server.Up()
 }
 
 // readers is a timetable of n reads, 10 ms apart.
