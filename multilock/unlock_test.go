@@ -16,7 +16,7 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// A caller repeats Unlock while the release is not confirmed, as docs/guarantees.md says. That must
+// A caller repeats Unlock while the release is not confirmed, as Hold.Unlock allows. That must
 // come to its end also when the hold was lost because of the outage.
 func TestRepeatedUnlockOfAHoldLostInAnOutageEnds(t *testing.T) {
 	for name, lock := range map[string]func(c *redlatch.Client) redlatch.Locker{

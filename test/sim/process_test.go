@@ -468,7 +468,7 @@ func (w *worker) liftLimit() {
 	}
 }
 
-// confirm repeats an Unlock until the release is confirmed, as docs/guarantees.md says.
+// confirm repeats an Unlock until the release is confirmed, as Hold.Unlock allows.
 func (w *worker) confirm(hold *redlatch.Hold) {
 	for range 1000 {
 		w.pause(retryDelay)
