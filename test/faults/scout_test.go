@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -22,10 +24,21 @@ import (
 
 func writeLock(c *redlatch.Client) redlatch.Locker { return rwlock.New(c, fixture.LockName).Write() }
 
-func (s *stage) crash(c *redlatch.Client) {
-	s.server.Down()
-	defer s.server.Up()
-	assert.NoError(s, c.Close())
+// mortal opens a client that crash cuts off for good. The other clients keep their connections, so
+// no reconnect wakes their waiters.
+func (s *stage) mortal() (client *redlatch.Client, crash func()) {
+	life, crash := context.WithCancel(context.Background())
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if life.Err() != nil {
+			return nil, net.ErrClosed
+		}
+		c, err := conn.DialNet(ctx, new(net.Dialer), network, address)
+		if err == nil {
+			context.AfterFunc(life, func() { _ = c.Close() })
+		}
+		return c, err
+	}
+	return s.server.Open(config.Config{Dialer: dial}), crash
 }
 
 // readers is a timetable of n reads, 10 ms apart.
@@ -41,9 +54,8 @@ func TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay(t *testing.T) {
 	const cleared = 8300 * msec
 	type scene struct {
 		*stage
-		writer *redlatch.Client
-		slow   *redlatch.Hold
-		giveUp func()
+		slow          *redlatch.Hold
+		giveUp, crash func()
 	}
 	endRead := func(s scene) { assert.NoError(s, s.slow.Unlock(s.Context())) }
 	for how, c := range map[string]struct {
@@ -51,22 +63,23 @@ func TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay(t *testing.T) {
 		within time.Duration
 	}{
 		"it gives up":    {func(s scene) { s.giveUp() }, 200 * msec},
-		"it dies":        {func(s scene) { s.crash(s.writer) }, 3 * time.Second},
+		"it dies":        {func(s scene) { s.crash() }, 1100 * msec},
 		"it writes":      {endRead, 400 * msec},
 		"its round ends": {func(scene) {}, 6200 * msec},
 		"it dies with the lock": {func(s scene) {
 			endRead(s)
 			time.Sleep(50 * msec)
-			s.crash(s.writer)
+			s.crash()
 		}, 31 * time.Second},
 	} {
 		for _, olderLeave := range []bool{false, true} {
 			nearRedis(t, fmt.Sprint(how, "/older readers give up: ", olderLeave), func(s *stage) {
 				writing, giveUp := context.WithCancel(s.Context())
 				defer giveUp()
-				now := scene{s, s.server.Client(), redlatchtest.Hold(s, readLock(s.other)), giveUp}
+				writer, crash := s.mortal()
+				now := scene{s, redlatchtest.Hold(s, readLock(s.other)), giveUp, crash}
 				s.at(10*msec, func() {
-					_ = redlatch.Run(writing, writeLock(now.writer), func(ctx context.Context) error { return workFor(ctx, 100*msec) })
+					_ = redlatch.Run(writing, writeLock(writer), func(ctx context.Context) error { return workFor(ctx, 100*msec) })
 				})
 				s.at(cleared, func() { c.clear(now) })
 				patient, others := readers(20, 7300*msec, patience{cancel: time.Minute}), readers(1, 300*msec, patience{})
