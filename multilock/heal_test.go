@@ -181,6 +181,10 @@ func TestRedWaiterCollectsMembersThatChangeOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newInMemory(t, 3)
 		ours := s.red(config.Config{})
+		for _, server := range s { // without latency, the scheduler would decide who gets a free member
+			server.Delay(time.Millisecond)
+			t.Cleanup(func() { server.Delay(0) })
+		}
 		ctx, stop := context.WithCancel(t.Context())
 		var loops sync.WaitGroup
 		defer loops.Wait()
