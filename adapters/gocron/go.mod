@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/redlatch/redlatch v0.0.0-20270104161134-6f3de03ae3d3
+	github.com/redlatch/redlatch v0.0.0-20270104174955-1cbb92cfaaca
 	github.com/stretchr/testify v1.12.1
 )
 

@@ -6,7 +6,7 @@ replace github.com/redlatch/redlatch => ../..
 
 require (
 	github.com/redis/go-redis/v9 v9.24.0
-	github.com/redlatch/redlatch v0.0.0-20270104161134-6f3de03ae3d3
+	github.com/redlatch/redlatch v0.0.0-20270104174955-1cbb92cfaaca
 	github.com/stretchr/testify v1.12.1
 )
 
