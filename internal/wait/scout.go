@@ -96,7 +96,7 @@ func (w *Waiter[C]) dissolveReadersLocked() {
 	}
 }
 
-// leaveReadersLocked runs when w leaves its queue.
+// leaveReadersLocked runs when w leaves its queue, or when its attempt has failed.
 func (w *Waiter[C]) leaveReadersLocked() {
 	g := w.group
 	if g == nil {

@@ -203,3 +203,24 @@ func TestReadersThatTimeOutBehindAWaitingWriterReportNoOutage(t *testing.T) {
 		require.Less(s, percentWith(redlatch.ErrUnavailable, calls), 2.0)
 	})
 }
+
+// The scout's request fails 0.6 s before the writer's round ends, which is 15.5 s after the first
+// reader began. The scout's back-off is random, so one run can miss the fault.
+func TestOneFailedRequestDelaysOneReader(t *testing.T) {
+	t.Parallel()
+	for range 10 {
+		fixture.Virtual(t, func(t *testing.T) {
+			r, calls := behindWriter(t, 20)
+			time.Sleep(14700 * msec)
+			r.Relay.Next(redistest.SendsScript(), redistest.AnswerError("LOADING Redis is loading the dataset in memory"))
+			late := 0
+			for i, call := range calls {
+				call.Succeeds()
+				if began := time.Duration(i) * 10 * msec; began+call.Took > 15600*msec {
+					late++
+				}
+			}
+			require.LessOrEqual(t, late, 1, "of %d readers", len(calls))
+		})
+	}
+}
