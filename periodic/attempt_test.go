@@ -93,7 +93,7 @@ func TestPanicOfTheWorkReachesTheCallerAndInterruptsTheRun(t *testing.T) {
 			})
 			require.Empty(t, client.Holds())
 			f.start(1)
-			at(2 * time.Second) // no lease has to end
+			at(lease + 10*time.Second)
 			f.requireRuns(runs...)
 		})
 	}

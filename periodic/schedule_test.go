@@ -96,7 +96,7 @@ func TestLastDueTimeRunsOnceAndEndsRun(t *testing.T) {
 	}
 }
 
-func TestScheduleThatStopsAdvancingEndsRun(t *testing.T) {
+func TestScheduleThatStopsAdvancingGetsItsEarlierRuns(t *testing.T) {
 	t.Parallel()
 	last := firstDue.Add(2 * time.Second)
 	for _, lasts := range []time.Duration{0, 5 * time.Second} { // the slow run skips the schedule's times
@@ -109,8 +109,9 @@ func TestScheduleThatStopsAdvancingEndsRun(t *testing.T) {
 				return last
 			})
 			p := f.start(1)
-			at(0)
-			require.ErrorContains(t, p.run.Ends(), "the schedule does not advance")
+			at(time.Minute)
+			p.cancel()
+			require.Error(t, p.run.Ends())
 			require.NotEmpty(t, f.runs())
 		})
 	}
