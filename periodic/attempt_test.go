@@ -92,11 +92,28 @@ func TestPanicOfTheWorkReachesTheCallerAndInterruptsTheRun(t *testing.T) {
 				_ = periodic.New(client, name, f.schedule, f.options...).Run(t.Context(), func(context.Context) error { panic("a bug") })
 			})
 			require.Empty(t, client.Holds())
+			fixture.IsFree(t, rlock.New(client, name))
 			f.start(1)
+			at(lease - time.Second)
+			f.requireRuns()
 			at(lease + 10*time.Second)
 			f.requireRuns(runs...)
 		})
 	}
+}
+
+// Otherwise one bug would end three processes within a moment.
+func TestEachAttemptAfterAPanicWaitsForALease(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		f.work = func(context.Context) error { panic(errBug) }
+		f.start(4, periodic.WithAttempts(3))
+		at(interval + time.Second)
+		f.requireRuns("00:05 interrupted", "00:05 interrupted", "00:05 interrupted", "00:10 interrupted")
+		runs := f.runs()
+		for i, before := range runs[:2] {
+			require.WithinRange(t, runs[i+1].began, before.ended.Add(lease), before.ended.Add(lease+6*time.Second))
+		}
+	})
 }
 
 func TestRunThatEndsWhileItsProcessStopsIsNotRepeated(t *testing.T) {

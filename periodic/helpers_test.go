@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,7 @@ var (
 	midnight = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // when the virtual clock starts
 	firstDue = midnight.Add(interval)
 	errWork  = errors.New("the work has failed")
+	errBug   = errors.New("the work has a bug") // for panics
 )
 
 // virtual is fixture.Virtual for tests that need the time of day, and so can't use the real clock.
@@ -93,7 +95,9 @@ type fleet struct {
 	options  []periodic.Option
 	work     func(context.Context) error
 	log      fixture.LogBuffer
+	ahead    atomic.Int64 // how far the pods' clock is ahead of the test's
 
+	panics   atomic.Int32
 	mu       sync.Mutex // guards the rest
 	entries  []entry
 	overlaps int
@@ -149,13 +153,37 @@ func (f *fleet) start(n int, opts ...periodic.Option) (p *pod) {
 func (f *fleet) startOn(client *redlatch.Client, opts ...periodic.Option) *pod {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	p := &pod{client: client, cancel: cancel}
-	job := periodic.New(client, f.name, f.schedule, slices.Concat(f.options, opts, []periodic.Option{periodic.WithReport(f.record)})...)
+	opts = slices.Concat(f.options, opts, []periodic.Option{periodic.WithReport(f.record), periodic.WithClock(f.now)})
+	job := periodic.New(client, f.name, f.schedule, opts...)
 	p.run = fixture.Go(f.t, func() error {
-		return job.Run(ctx, func(ctx context.Context) error { return f.perform(ctx, p, periodic.Due(ctx)) })
+		for {
+			if err := f.runUntilPanic(ctx, job, p); !errors.Is(err, errBug) {
+				return err
+			}
+		}
 	})
 	f.t.Cleanup(p.stop)
 	return p
 }
+
+// runUntilPanic stands for a process that a panic with errBug ends, and that is started again.
+func (f *fleet) runUntilPanic(ctx context.Context, job *periodic.Job, p *pod) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			if err, _ = reason.(error); !errors.Is(err, errBug) {
+				panic(reason)
+			}
+			f.panics.Add(1)
+		}
+	}()
+	return job.Run(ctx, func(ctx context.Context) error { return f.perform(ctx, p, periodic.Due(ctx)) })
+}
+
+// now is the pods' time of day.
+func (f *fleet) now() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
+
+// stepClock sets the pods' clock forward, or back if d is negative.
+func (f *fleet) stepClock(d time.Duration) { f.ahead.Add(int64(d)) }
 
 // stop ends a pod as a deploy does.
 func (p *pod) stop() {
@@ -218,6 +246,14 @@ func (f *fleet) reports() []periodic.Result {
 func (f *fleet) outcomes() (all []string) {
 	for _, e := range f.runs() {
 		all = append(all, e.due.UTC().Format("15:04 ")+e.outcome)
+	}
+	return all
+}
+
+// dueTimes has the due time of each run in UTC, such as "00:05".
+func (f *fleet) dueTimes() (all []string) {
+	for _, e := range f.runs() {
+		all = append(all, e.due.UTC().Format("15:04"))
 	}
 	return all
 }

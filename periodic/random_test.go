@@ -38,7 +38,8 @@ const (
 	stormDelay   = 100 * time.Second
 )
 
-// Processes stop and crash, Redis stalls, and requests and replies are lost. Redis keeps its data.
+// Processes stop, crash and panic, Redis stalls, and requests and replies are lost. Redis keeps its
+// data.
 func TestJobKeepsItsPromisesInRandomTrouble(t *testing.T) {
 	t.Parallel()
 	for n := range *seeds {
@@ -48,13 +49,13 @@ func TestJobKeepsItsPromisesInRandomTrouble(t *testing.T) {
 			virtual(t, func(t *testing.T) {
 				at(troubleFrom)
 				s := newStorm(t, n)
-				for _, due := range s.dueTimes[:rounds] {
+				for _, due := range s.dues[:rounds] {
 					s.playRound(due)
 					s.requireProgress(due)
 				}
 				s.requireNothingLeft()
 				s.requireNoOverlap()
-				for _, due := range s.dueTimes[:rounds] {
+				for _, due := range s.dues[:rounds] {
 					s.requireNoNeedlessRun(due)
 				}
 			})
@@ -66,7 +67,7 @@ func TestJobKeepsItsPromisesInRandomTrouble(t *testing.T) {
 type storm struct {
 	*fleet
 	server   *redistest.Server
-	dueTimes times
+	dues     times
 	attempts int
 	hosts    []*host
 	troubled atomic.Bool
@@ -92,9 +93,9 @@ func newStorm(t *testing.T, seed uint64) *storm {
 	s.attempts = 1 + s.draw(3)
 	s.options = []periodic.Option{periodic.WithAttempts(s.attempts), periodic.WithMaxDelay(stormDelay)}
 	for round := range rounds + 1 {
-		s.dueTimes = append(s.dueTimes, firstDue.Add(time.Duration(round)*roundLength))
+		s.dues = append(s.dues, firstDue.Add(time.Duration(round)*roundLength))
 	}
-	s.schedule, s.work = s.dueTimes, s.randomWork
+	s.schedule, s.work = s.dues, s.randomWork
 	for range 1 + s.draw(3) {
 		h := &host{relay: redistest.NewRelay(t, s.server)}
 		h.relay.RoundTrip(ms + s.drawTime(20*ms))
@@ -118,6 +119,9 @@ func (s *storm) drawTime(limit time.Duration) time.Duration {
 func (s *storm) randomWork(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	if s.troubled.Load() && s.draw(6) == 0 {
+		panic(errBug)
 	}
 	seconds := []int{0, 0, 1, 5, 20, 20, 55, 130} // the last outlasts a round
 	if err := takes(time.Duration(seconds[s.draw(len(seconds))]) * time.Second)(ctx); err != nil || s.draw(5) > 0 {
@@ -271,8 +275,8 @@ func (s *storm) requireNoNeedlessRun(due time.Time) {
 	}
 }
 
-// requireNothingLeft ends the processes. Each run must have been reported, and each key must
-// expire.
+// requireNothingLeft ends the processes. Each run without a panic must have been reported, and each
+// key must expire.
 func (s *storm) requireNothingLeft() {
 	for _, h := range s.hosts {
 		h.pod.run.Waits()
@@ -281,7 +285,7 @@ func (s *storm) requireNothingLeft() {
 		require.Empty(s.t, h.pod.client.Holds())
 		h.pod.stop()
 	}
-	require.Len(s.t, slices.DeleteFunc(s.reports(), func(r periodic.Result) bool { return !r.Ran }), len(s.runs()))
+	require.Len(s.t, slices.DeleteFunc(s.reports(), func(r periodic.Result) bool { return !r.Ran }), len(s.runs())-int(s.panics.Load()))
 	time.Sleep(11 * time.Minute)
 	require.Empty(s.t, s.server.InMemory().Keys())
 }

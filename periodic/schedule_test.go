@@ -1,10 +1,12 @@
 package periodic_test
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -69,13 +71,30 @@ func TestPodsThatStartAtDifferentTimesShareTheDueTimesOfASchedule(t *testing.T) 
 	}
 }
 
-func TestScheduleWithoutATimeEndsRunAtOnce(t *testing.T) {
+func TestScheduleWithoutATimeIsLoggedAndEndsRunAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, schedule := range map[string]times{"no time": {}, "a time long past": {midnight.AddDate(0, -1, 0)}} {
+		fleetCase(t, name, func(t *testing.T, f *fleet) {
+			f.schedule = schedule
+			p := f.start(1)
+			require.NoError(t, p.run.Ends())
+			require.Less(t, p.run.Took, time.Second)
+			f.requireReports()
+			p.stop()
+			require.Equal(t, 1, f.log.Count(`level=WARN msg="a job is never due, because its schedule has no further time" lock=lock:job:report`))
+		})
+	}
+}
+
+func TestScheduleThatEndsAfterItsRunLogsNothing(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
-		f.schedule = times{}
-		p := f.start(1)
-		require.NoError(t, p.run.Ends())
-		require.Less(t, p.run.Took, time.Second)
-		f.requireReports()
+		f.schedule = times{firstDue}
+		for _, p := range []*pod{f.start(1), f.start(1)} {
+			require.NoError(t, p.run.Ends())
+			p.stop()
+		}
+		f.requireRuns("00:05 finished")
+		require.Empty(t, f.log.String())
 	})
 }
 
@@ -96,7 +115,7 @@ func TestLastDueTimeRunsOnceAndEndsRun(t *testing.T) {
 	}
 }
 
-func TestScheduleThatStopsAdvancingGetsItsEarlierRuns(t *testing.T) {
+func TestScheduleThatStopsAdvancingIsLoggedOnceAndDoesNotEndRun(t *testing.T) {
 	t.Parallel()
 	last := firstDue.Add(2 * time.Second)
 	for _, lasts := range []time.Duration{0, 5 * time.Second} { // the slow run skips the schedule's times
@@ -109,10 +128,92 @@ func TestScheduleThatStopsAdvancingGetsItsEarlierRuns(t *testing.T) {
 				return last
 			})
 			p := f.start(1)
-			at(time.Minute)
-			p.cancel()
-			require.Error(t, p.run.Ends())
+			at(10 * time.Minute)
+			p.run.Waits()
 			require.NotEmpty(t, f.runs())
+			require.Equal(t, 1, f.log.Count(troubleWarning+`"the schedule does not advance`), "%s", &f.log)
+		})
+	}
+}
+
+func TestJobGoesOnWhenItsScheduleAdvancesAgain(t *testing.T) {
+	t.Parallel()
+	for stands, runs := range map[time.Duration][]string{
+		20 * time.Minute: {"00:05 finished", "00:30 finished"},
+		4 * time.Hour:    {"00:05 finished", "04:10 finished"}, // longer than Run looks ahead
+	} {
+		fleetCase(t, stands.String(), func(t *testing.T, f *fleet) {
+			f.schedule = scheduleFunc(func(t time.Time) time.Time {
+				if since := t.Sub(firstDue); since > 0 && since < stands {
+					return t
+				}
+				return periodic.Every(interval).Next(t)
+			})
+			f.start(1)
+			at(stands + interval + maxDelay)
+			require.Subset(t, f.outcomes(), runs)
+			require.Equal(t, 1, f.log.Count(troubleWarning+`"the schedule does not advance`), "%s", &f.log)
+		})
+	}
+}
+
+// hourlyIn is due each hour. Like some parsers, it is wrong about an hour that clocks skip or repeat.
+func hourlyIn(t *testing.T, zone string) periodic.Schedule {
+	t.Helper()
+	place, err := time.LoadLocation(zone)
+	require.NoError(t, err)
+	return scheduleFunc(func(t time.Time) time.Time {
+		t = t.In(place)
+		return time.Date(t.Year(), t.Month(), t.Day(), t.Hour()+1, 0, 0, 0, place)
+	})
+}
+
+// test/thirdparty has the same for the lines of robfig/cron.
+func TestJobOutlastsAParsersSlipWhenClocksChange(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		zone, starts string
+		runs         []string // in UTC
+	}{
+		{"America/New_York", "2027-03-13T23:55:00-05:00", []string{"05:00", "06:00", "08:00"}},
+		{"America/New_York", "2027-03-14T00:55:00-05:00", []string{"06:00", "08:00", "09:00"}},
+		{"America/New_York", "2027-03-14T01:30:00-05:00", []string{"08:00", "09:00"}},
+		{"America/New_York", "2027-03-14T03:05:00-04:00", []string{"08:00", "09:00", "10:00"}},
+		// The schedule names the second 02:00 of that night only if it is asked before the first.
+		{"Europe/Berlin", "2027-10-31T00:55:00+02:00", []string{"23:00", "01:00", "02:00"}},
+	} {
+		fleetCase(t, c.starts, func(t *testing.T, f *fleet) {
+			starts, err := time.Parse(time.RFC3339, c.starts)
+			require.NoError(t, err)
+			f.stepClock(time.Until(starts))
+			f.schedule = hourlyIn(t, c.zone)
+			p := f.start(1)
+			time.Sleep(3*time.Hour + 10*time.Minute)
+			p.run.Waits()
+			require.Equal(t, c.runs, f.dueTimes())
+		})
+	}
+}
+
+// A parser can give two answers for the day on which clocks change.
+func TestScheduleIsRefusedOnlyIfTwoDueTimesInARowAreWrong(t *testing.T) {
+	t.Parallel()
+	for wrong, refused := range map[time.Duration]bool{1: false, 2: true} {
+		fleetCase(t, fmt.Sprint(int(wrong)), func(t *testing.T, f *fleet) {
+			f.schedule = scheduleFunc(func(t time.Time) time.Time {
+				next := periodic.Every(interval).Next(t)
+				if next.Sub(t) == 1 && next.Before(firstDue.Add(wrong*interval)) {
+					return next.Add(time.Hour)
+				}
+				return next
+			})
+			p := f.start(1)
+			at(interval + maxDelay)
+			if refused {
+				require.ErrorContains(t, p.run.Ends(), "counts from the time of the question")
+			} else {
+				f.requireRuns("00:05 finished", "00:10 finished")
+			}
 		})
 	}
 }
