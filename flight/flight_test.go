@@ -263,3 +263,13 @@ func TestDrainWaitsForABuildWhoseCallersHaveLeft(t *testing.T) {
 		require.EqualValues(t, 1, e.cached.Load())
 	})
 }
+
+func TestValueIsBuiltAlthoughItsCallerLeavesBeforeTheLockIsGranted(t *testing.T) {
+	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
+		g, e := newGroup(server.Client()), newEntry(0)
+		server.Delay(20 * ms)
+		require.ErrorIs(t, e.read(within(t, 10*ms), g), context.DeadlineExceeded)
+		time.Sleep(time.Second)
+		require.EqualValues(t, 1, e.cached.Load())
+	})
+}

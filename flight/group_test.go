@@ -224,8 +224,7 @@ func TestCallerThatDoesNotWaitStillWaitsForItsOwnProcess(t *testing.T) {
 	})
 }
 
-// After a build, the waiting pods take the lock one by one to read. The wait of some ends in that
-// line.
+// If the pods took the lock one by one to read, the wait of some would end in that line.
 func TestPodsWhoseWaitEndsAfterTheBuildGetTheValue(t *testing.T) {
 	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
 		groups, e := pods(server, 30, flight.WithWait(5*time.Second)), newEntry(3*time.Second)

@@ -102,6 +102,7 @@ type entry struct {
 	takes, latency            time.Duration // of a build, and of a read of the cache
 	row, cached               atomic.Int64
 	builds, running, overlaps atomic.Int32
+	gets                      atomic.Int32
 }
 
 func newEntry(takes time.Duration) *entry {
@@ -111,6 +112,7 @@ func newEntry(takes time.Duration) *entry {
 }
 
 func (e *entry) get(context.Context) (value int64, found bool, err error) {
+	e.gets.Add(1)
 	value = e.cached.Load()
 	time.Sleep(e.latency)
 	return value, value != 0, nil

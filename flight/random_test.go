@@ -41,7 +41,7 @@ const (
 )
 
 // Processes stop and crash, Redis stalls, requests and replies are lost, callers leave, and builds
-// fail, panic and hang.
+// and reads fail, panic and hang.
 func TestGroupKeepsItsPromisesInRandomTrouble(t *testing.T) {
 	t.Parallel()
 	for n := range *seeds {
@@ -96,7 +96,7 @@ func newStorm(t *testing.T, seed uint64) *storm {
 	s := &storm{t: t, server: redistest.Start(t), random: rand.New(rand.NewPCG(seed, 1))}
 	fixture.LoadScripts(t, &s.server.Endpoint)
 	s.rows = []*row{{key: "a", version: 1}, {key: "{b}", version: 1}}
-	for range 2 + s.draw(2) {
+	for range 2 + s.draw(4) {
 		h := &host{relay: redistest.NewRelay(t, s.server)}
 		h.relay.RoundTrip(ms + s.drawTime(20*ms))
 		s.boot(h)
@@ -198,7 +198,12 @@ func (s *storm) read(ctx context.Context, g *group, r *row) error {
 	r.mu.Unlock()
 	began := time.Now()
 	value, err := g.Do(ctx, r.key,
-		func(context.Context) (int64, bool, error) { return s.get(r) },
+		func(inner context.Context) (int64, bool, error) {
+			if byFlight := inner != ctx; byFlight && s.troubled.Load() {
+				return s.troubledGet(inner, r)
+			}
+			return s.get(r)
+		},
 		func(ctx context.Context) (int64, error) { return s.build(ctx, r) })
 	assert.LessOrEqual(s.t, time.Since(began), bound, "a caller has waited too long: %v", err)
 	if err == nil {
@@ -212,6 +217,24 @@ func (s *storm) get(r *row) (value int64, found bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.cached, r.cached != 0, nil
+}
+
+// troubledGet is a flight's read, whose reply can be so late that its value is old by then.
+func (s *storm) troubledGet(ctx context.Context, r *row) (value int64, found bool, err error) {
+	value, found, err = s.get(r)
+	early := redlatch.HoldOf(ctx) == nil
+	switch fate := s.draw(30); {
+	case fate == 0:
+		panic("a bug")
+	case fate == 1:
+		return value, found, errBuild
+	case fate < 4:
+		time.Sleep(s.drawTime(3 * time.Second))
+	case early:
+		err = sleep(ctx, s.drawTime(time.Second))
+	}
+	// Nothing is promised for a read whose lock was lost meanwhile.
+	return value, found, errors.Join(err, ctx.Err())
 }
 
 // build stores its value only while its lock holds, because nothing is promised otherwise.
