@@ -61,6 +61,7 @@ var modules = []module{
 		"github.com/redlatch/redlatch/fencedlock",
 		"github.com/redlatch/redlatch/fencedlock/gate",
 		"github.com/redlatch/redlatch/fencedlock/gate/sqlgate",
+		"github.com/redlatch/redlatch/flight",
 		"github.com/redlatch/redlatch/leader",
 		"github.com/redlatch/redlatch/maplock",
 		"github.com/redlatch/redlatch/multilock",

@@ -29,6 +29,7 @@ nav:
       - unit-tests.md
   - Migrate:
       - migration-java.md
+      - java-jobs.md
       - java-reference.md
       - same-lock.md
       - java-files.md

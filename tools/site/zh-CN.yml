@@ -14,5 +14,6 @@ nav:
   - getting-started.md
   - tasks.md
   - migration-java.md
+  - java-jobs.md
   - java-reference.md
   - troubleshooting.md
