@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!--
   Spring Boot with Redisson's starter, as the judge of what a service's files mean. spring_test.go builds and runs it.
-  It is apart from the agent, so that only `make spring` downloads Spring. The test sets both releases.
+  It is apart from the agent, so that only `make spring` downloads Spring Boot. The test sets both releases.
 -->
 <project xmlns="http://maven.apache.org/POM/4.0.0"
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
