@@ -35,6 +35,7 @@ func TestRecipesAreTheCodeThatTestsRun(t *testing.T) {
 		{"recipes", "billing_leader", "observe/prometheus/leader_test.go"},
 		{"recipes", "last_success", "observe/prometheus/job_test.go"},
 		{"recipes", "cron.ParseStandard", "test/thirdparty/cron/cron_test.go"},
+		{"recipes", "type Token ", "test/docs/token_test.go"},
 		{"semaphores", "TrySet", copies},
 		{"tickets", "", copies},
 		{"transactions", "", "test/thirdparty/databases/manual_test.go"},

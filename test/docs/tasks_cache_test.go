@@ -2,6 +2,8 @@ package docs_test
 
 import (
 	"context"
+	"database/sql"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -80,6 +82,38 @@ func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTask_MissingRowIsQueriedOnce(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache := newPriceList(p, time.Second)
+		cache.build = func(ctx context.Context) (string, error) {
+			return "", errors.Join(cache.rebuild.run(ctx), sql.ErrNoRows)
+		}
+		for range 2 {
+			for _, err := range p.together(30, func(_ int, c *redlatch.Client) error { _, err := cache.read(t.Context(), c); return err }) {
+				require.ErrorIs(t, err, sql.ErrNoRows)
+			}
+		}
+		require.EqualValues(t, 1, cache.rebuild.runs.Load())
+
+		cache.build = cache.rebuild.result
+		require.NoError(t, invalidate(t.Context(), cache.groups[p.clients[1]], cache, "tea"))
+		_, err := cache.read(t.Context(), p.clients[0])
+		require.NoError(t, err)
+	})
+}
+
+func TestTask_QueryThatHangsBlocksItsKeyForTenSeconds(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		cache, hangs := newPriceList(p, time.Second), &counted{takes: time.Hour}
+		cache.build = hangs.result
+		_, err := cache.read(within(t, time.Second), p.clients[0])
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		cache.build = cache.rebuild.result
+		_, err = cache.read(within(t, 11*time.Second), p.clients[1])
+		require.NoError(t, err)
+	})
 }
 
 func TestTask_CrowdIsServedSoonAfterTheRebuild(t *testing.T) {

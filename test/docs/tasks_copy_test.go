@@ -4,6 +4,7 @@ package docs_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -28,7 +29,11 @@ func runOrSkip(ctx context.Context, client *redlatch.Client, name string, job fu
 
 func reportHourly(ctx context.Context, client *redlatch.Client, report func(context.Context) error) error {
 	job := periodic.New(client, "lock:job:report", periodic.Every(time.Hour))
-	return job.Run(ctx, report) // until ctx ends or the client drains
+	return job.Run(ctx, func(ctx context.Context) error { // until ctx ends or the client drains
+		ctx, cancel := context.WithTimeout(ctx, 30*time.Minute) // a run that hangs blocks all later runs
+		defer cancel()
+		return report(ctx)
+	})
 }
 
 type Cache interface { // shared by all pods
@@ -38,20 +43,27 @@ type Cache interface { // shared by all pods
 }
 
 func newPrices(client *redlatch.Client) *flight.Group[string] { // once in each pod
-	return flight.NewGroup[string](client, "lock:price:", time.Minute) // limits the wait, and then the build
+	return flight.NewGroup[string](client, "lock:price:", 10*time.Second, // limits a build
+		flight.WithWait(time.Minute)) // outlasts the lease of a crashed pod
 }
 
 func price(ctx context.Context, prices *flight.Group[string], cache Cache, sku string,
 	load func(context.Context) (string, error),
 ) (string, error) {
 	get := func(ctx context.Context) (string, bool, error) { return cache.Get(ctx, sku) }
-	return prices.Do(ctx, sku, get, func(ctx context.Context) (string, error) {
+	value, err := prices.Do(ctx, sku, get, func(ctx context.Context) (string, error) {
 		value, err := load(ctx)
-		if err != nil {
+		if errors.Is(err, sql.ErrNoRows) {
+			value = "" // store "not found" too, or all pods query in turn
+		} else if err != nil {
 			return "", err
 		}
 		return value, cache.Set(ctx, sku, value)
 	})
+	if err == nil && value == "" {
+		return "", sql.ErrNoRows
+	}
+	return value, err
 }
 
 func invalidate(ctx context.Context, prices *flight.Group[string], cache Cache, sku string) error {

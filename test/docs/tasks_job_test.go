@@ -2,6 +2,9 @@ package docs_test
 
 import (
 	"context"
+	"fmt"
+	"regexp"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -106,5 +109,55 @@ func TestTask_PackagesShareTheirLocksWithThePastedPrograms(t *testing.T) {
 
 		cache := flight.NewGroup[string](p.clients[0], "lock:rebuild:", time.Minute)
 		require.Equal(t, "lock:rebuild:user%3A42", cache.Locker("user:42").Name())
+	})
+}
+
+func TestTask_RunThatHangsEndsBeforeTheNextIsDue(t *testing.T) {
+	withPods(t, func(t *testing.T, p pods) {
+		job := &counted{takes: 24 * time.Hour}
+		p.runFor(t, 61*time.Minute, hourly(job.run))
+		require.EqualValues(t, 2, job.runs.Load())
+	})
+}
+
+// Each row of the recipes' table of variations has its code here.
+func TestRecipe_VariationsOfAJob(t *testing.T) {
+	page, tested := readDocument(t, "docs/recipes.md").section(t, "Variations"), readDocument(t, "test/docs/tasks_job_test.go").text
+	words := strings.NewReplacer(" ", "", "\t", "", "\n", "")
+	for _, code := range regexp.MustCompile("`([^`]*\\([^`]*)`").FindAllStringSubmatch(page, -1) {
+		require.Contains(t, words.Replace(tested), words.Replace(code[1]))
+	}
+	withPods(t, func(t *testing.T, p pods) {
+		const interval = time.Hour
+		client, schedule, job := p.clients[0], periodic.Every(interval), &counted{}
+		var due atomic.Value
+		report := func(ctx context.Context) (err error) {
+			defer func() {
+				if r := recover(); r != nil {
+					err = fmt.Errorf("panic: %v", r)
+				}
+			}()
+			due.Store(periodic.Due(ctx))
+			_ = job.run(ctx)
+			panic("a bug")
+		}
+		ctx := t.Context()
+		for _, tenant := range []string{"ann", "bob"} {
+			ctx, cancel := context.WithCancel(ctx)
+			go periodic.New(client, "lock:job:report:"+tenant, schedule).Run(ctx, report) //nolint:errcheck // as in the manual
+			time.Sleep(time.Minute)
+			cancel()
+		}
+		require.EqualValues(t, 2, job.runs.Load(), "each tenant has its run")
+
+		time.Sleep(20 * time.Minute)
+		for range 2 {
+			err := periodic.New(client, "lock:job:report", schedule, periodic.WithMaxDelay(interval)).Run(within(t, time.Second), report)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.EqualValues(t, 3, job.runs.Load(), "only the first start has a run")
+		}
+
+		require.EqualError(t, redlatch.Run(ctx, rlock.New(client, "lock:job:report"), report), "panic: a bug")
+		require.Zero(t, due.Load())
 	})
 }
