@@ -49,7 +49,7 @@ func TestTask_CacheEntryIsRebuiltOnce(t *testing.T) {
 		"quick":               {rebuild: time.Second},
 		"failed twice":        {rebuild: time.Second, failures: 2},
 		"waiters read slowly": {rebuild: 9 * time.Second, latency: 100 * time.Millisecond},
-		"longer than a lease": {rebuild: 50 * time.Second},
+		"almost the timeout":  {rebuild: 9900 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withPods(t, func(t *testing.T, p pods) {

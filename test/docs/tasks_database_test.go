@@ -21,8 +21,8 @@ func hangUntil(ctx context.Context, recovery time.Time) error {
 // The pods queue while the database hangs, so each gets the lock late in its wait.
 func TestTask_CacheFillsAfterTheDatabaseHung(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
-		const rebuild = 40 * time.Second
-		cache, recovery := newPriceList(p, rebuild), time.Now().Add(70*time.Second)
+		const rebuild = 7 * time.Second
+		cache, recovery := newPriceList(p, rebuild), time.Now().Add(12*time.Second)
 		cache.build = func(ctx context.Context) (string, error) {
 			if err := hangUntil(ctx, recovery); err != nil {
 				return "", err
@@ -30,7 +30,7 @@ func TestTask_CacheFillsAfterTheDatabaseHung(t *testing.T) {
 			return cache.rebuild.result(ctx)
 		}
 		errs := p.together(3, func(i int, c *redlatch.Client) error {
-			time.Sleep(time.Duration(i) * 20 * time.Second)
+			time.Sleep(time.Duration(i) * 3 * time.Second)
 			for {
 				_, err := cache.read(t.Context(), c)
 				if err == nil || time.Since(recovery) > 2*rebuild {
@@ -44,18 +44,18 @@ func TestTask_CacheFillsAfterTheDatabaseHung(t *testing.T) {
 	})
 }
 
-func TestTask_WaitAndRebuildEachEndAfterAMinute(t *testing.T) {
+func TestTask_RebuildEndsAfterTenSecondsAndTheWaitAfterAMinute(t *testing.T) {
 	withPods(t, func(t *testing.T, p pods) {
 		cache := newPriceList(p, time.Hour)
-		failsWith := func(want error) {
+		failsWith := func(want error, seconds int) {
 			began := time.Now()
 			_, err := cache.read(within(t, 2*time.Minute), p.clients[0])
 			require.ErrorIs(t, err, want)
-			require.InDelta(t, 60, time.Since(began).Seconds(), 1)
+			require.InDelta(t, seconds, time.Since(began).Seconds(), 1)
 		}
-		failsWith(context.DeadlineExceeded)
+		failsWith(context.DeadlineExceeded, 10)
 		redlatchtest.Hold(t, rlock.New(p.clients[1], "lock:price:tea"))
-		failsWith(redlatch.ErrNotAcquired)
+		failsWith(redlatch.ErrNotAcquired, 60)
 	})
 }
 
