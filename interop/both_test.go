@@ -40,6 +40,7 @@ func bothLanguages(t *testing.T, on *topology) {
 	on.run(t, "grouped: each step leaves the same fields", func(t *testing.T) { groupsStepAlike(t, on) })
 	on.run(t, "grouped: a name mapper is applied to the name alone", func(t *testing.T) { groupsMapName(t, on) })
 	on.run(t, "write: a name mapper gives the same key", func(t *testing.T) { readWriteMapsName(t, on) })
+	cacheTopics(t, on)
 	codecTopics(t, on)
 	synchronizersOfBoth(t, on)
 	on.run(t, "all kinds: random programs leave the same state", func(t *testing.T) { randomPrograms(t, on) })
