@@ -61,6 +61,9 @@ func TestReleaseAndWorkingTreeShareLocks(t *testing.T) {
 					if hasCounters(commit) {
 						countersBeside(t, programs[0], programs[1])
 					}
+					if hasJobsAndCaches(tree) {
+						jobsAndCachesBeside(t, programs[0], programs[1])
+					}
 				})
 			}
 		})

@@ -81,6 +81,9 @@ func build(t *testing.T, tree string) (program string) {
 	if has("semaphore") {
 		args = append(args, filepath.Join(source, "counters.go"))
 	}
+	if hasJobsAndCaches(tree) {
+		args = append(args, filepath.Join(source, "once.go"))
+	}
 	run(t, module, "go", args...)
 	return program
 }

@@ -18,7 +18,7 @@ func init() {
 		must(s.TrySetPermits(ctx, 1))
 		return s
 	}
-	doMore = (*peer).doCounters
+	extensions = append(extensions, (*peer).doCounters)
 }
 
 type resumer interface {

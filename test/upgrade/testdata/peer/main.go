@@ -32,10 +32,11 @@ var ctx = context.Background()
 
 var errUnknown = errors.New("unknown command")
 
-// counters.go sets these.
+// The files for later releases set these. Each of extensions returns errUnknown for a command that
+// is not its own.
 var (
-	permit func(c *redlatch.Client, name string) redlatch.Locker
-	doMore = func(*peer, string, []string) (any, error) { return nil, errUnknown }
+	permit     func(c *redlatch.Client, name string) redlatch.Locker
+	extensions []func(p *peer, command string, args []string) (any, error)
 )
 
 type peer struct {
@@ -116,7 +117,12 @@ func (p *peer) do(command string, args []string) (answer any, err error) {
 		err = p.db.QueryRowContext(ctx, strings.Join(args, " ")).Scan(&answer)
 		return answer, err
 	}
-	return doMore(p, command, args)
+	for _, do := range extensions {
+		if answer, err = do(p, command, args); !errors.Is(err, errUnknown) {
+			return answer, err
+		}
+	}
+	return nil, errUnknown
 }
 
 func (p *peer) lock(args []string) redlatch.Locker {
