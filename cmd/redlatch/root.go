@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/connect"
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
 )
 
@@ -38,9 +39,7 @@ func newRoot(std cli.Stdio) *cobra.Command {
 		Long: `redlatch says who holds a lock and who waits, frees locks, and runs commands
 under a lock. Its locks are those of Java services with Redisson.
 
-All commands find the servers by the same flags. Without them, all but demo use
-$` + cli.EnvConfig + ` (the redisson.yaml of a Java service), or $` + cli.EnvRedis + ` and
-$` + cli.EnvPassword + `.
+` + connect.OrderHelp + `
 
 ` + cli.ExitCodesHelp,
 		Example: "  export " + cli.EnvRedis + "=redis://cache:6379\n  redlatch ls\n  redlatch inspect order:1001\n" +

@@ -104,7 +104,7 @@ var fieldsToFlags = strings.NewReplacer(
 	"check TLS.Certificates", "use --tls-cert and --tls-key",
 	"use codec.UUIDBefore42 or UUIDSince42", "use --key-type uuid-before-4.2 or uuid-since-4.2",
 	"use the same kind", "name the same kind with --kind",
-	"check Database", "check --database",
+	"check Database", "check --database, or the database in --redis or --config",
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 )
 

@@ -16,14 +16,6 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-const (
-	defaultRedis = "redis://127.0.0.1:6379"
-	// defaultSentinel is the default address if --sentinel is set.
-	defaultSentinel = "redis://127.0.0.1:26379"
-	// ServerUsage is the usual help text of --redis.
-	ServerUsage = "`URL` of the server (default $" + cli.EnvRedis + ", else " + defaultRedis + ")"
-)
-
 // Flags say how to reach the servers and how to log in. No flag takes a password, because everybody
 // on the machine can read a command line.
 type Flags struct {
@@ -39,7 +31,8 @@ type Flags struct {
 	java                             javaFlags
 	names                            nameFlags
 	flags                            *pflag.FlagSet
-	guessed                          bool // no flag or variable names a server, so redis is the default
+	origin                           origin // of redis or file
+	displacedBy                      string // the flag that has turned $REDLATCH_CONFIG off
 }
 
 // topologyFlags can't be combined with --config, which replaces them.
@@ -53,7 +46,7 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags.BoolVar(&c.cluster, "cluster", false, "the servers are a cluster; --redis needs only some of its nodes")
 	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis has the addresses of the sentinels")
 	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; locks wait for the replicas")
-	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis")
+	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis; any but 0 turns $"+cli.EnvConfig+" off")
 	flags.StringVar(&c.username, "username", "", "user `name`; needs a password")
 	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default $"+cli.EnvPassword+")")
 	flags.StringVar(&c.ca, "tls-ca", "", "PEM `file` with the certificate authorities for rediss:// (default: the system's)")
@@ -61,7 +54,7 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
 	flags.StringVar(&c.serverName, "tls-server-name", "", "the `name` in the server's certificate, if it is not the one in the address")
 	flags.BoolVar(&c.insecure, "tls-insecure", false, "accept any certificate of the server, and warn; prefer --tls-ca")
-	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+cli.EnvConfig+", not for demo)")
+	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+cli.EnvConfig+", unless one of these flags replaces it; not for demo)")
 	flags.Var((*commaList)(&c.profiles), "profile", "the active `profiles` of Spring for --config, separated by commas (default $SPRING_PROFILES_ACTIVE, else those of the file)")
 	c.java.register(flags)
 	cmd.MarkFlagsMutuallyExclusive("cluster", "sentinel")
@@ -85,32 +78,6 @@ func (c *Flags) FirstChanged(names []string) string {
 	return ""
 }
 
-// NamesServer reports whether the flags name a server.
-func (c *Flags) NamesServer() bool { return len(c.redis) > 0 || c.file != "" }
-
-// Locate takes the servers from the environment or the defaults if no flag names a server. It
-// returns the server flags as the user typed them, without these defaults. The tool repeats those
-// flags when it proposes a command.
-func (c *Flags) Locate() (typed string) {
-	typed = c.Typed()
-	c.applyDefaults(os.Getenv)
-	return typed
-}
-
-func (c *Flags) applyDefaults(getenv func(string) string) {
-	switch bare := !c.cluster && c.sentinel == "" && c.database == 0 && c.username == "" && c.passwordFile == ""; {
-	case c.NamesServer():
-	case bare && getenv(cli.EnvConfig) != "":
-		c.file = getenv(cli.EnvConfig)
-	case getenv(cli.EnvRedis) != "":
-		c.redis = []string{getenv(cli.EnvRedis)}
-	case c.sentinel != "":
-		c.redis, c.guessed = []string{defaultSentinel}, true
-	default:
-		c.redis, c.guessed = []string{defaultRedis}, true
-	}
-}
-
 // Config builds the configuration from the flags and the environment, and calls warn for each
 // warning. It turns the name mapper off, so lock names are Redis keys. [Flags.MappedConfig] keeps
 // the mapper.
@@ -121,6 +88,7 @@ func (c *Flags) Config(warn func(string)) (config.Config, error) {
 // configWith builds the configuration. If mapper is not nil, it replaces the name mapper of
 // --config.
 func (c *Flags) configWith(mapper func(string) string, warn func(string)) (config.Config, error) {
+	c.warnIfDisplaced(warn)
 	read := c.fromFlags
 	if c.file != "" {
 		read = func() (config.Config, error) { return c.fromFile(warn) }
@@ -145,7 +113,10 @@ func (c *Flags) configWith(mapper func(string) string, warn func(string)) (confi
 		return config.Config{}, err
 	}
 	c.warnOfTLS(cfg, warn)
-	return cfg, c.Validate(cfg)
+	if err := c.Validate(cfg); err != nil {
+		return config.Config{}, err
+	}
+	return cfg, c.checkDatabaseZero(cfg)
 }
 
 func (c *Flags) fromFlags() (config.Config, error) {
@@ -160,10 +131,10 @@ func (c *Flags) fromFlags() (config.Config, error) {
 	case c.cluster:
 		cfg.Servers = config.Cluster(addresses...)
 	case len(addresses) > 1 && c.primary:
-		return config.Config{}, cli.Usagef("--redis names %d servers; --primary takes only the address that leads to the master", len(addresses))
+		return config.Config{}, cli.Usagef("%s names %d servers; --primary takes only the address that leads to the master", c.source(), len(addresses))
 	case len(addresses) > 1:
-		return config.Config{}, cli.Usagef("--redis names %d servers; add --cluster or --sentinel NAME, "+
-			"or use --config FILE for other topologies", len(addresses))
+		return config.Config{}, cli.Usagef("%s names %d servers; add --cluster or --sentinel NAME, "+
+			"or use --config FILE for other topologies", c.source(), len(addresses))
 	default:
 		cfg.Servers = config.Single(addresses[0])
 	}
@@ -178,8 +149,8 @@ func (c *Flags) addresses() ([]string, error) {
 	for _, value := range c.redis {
 		for i, address := range strings.Split(value, ",") {
 			if i > 0 && (strings.Contains(address, "@") || strings.Contains(value, "?")) && !strings.Contains(address, "://") {
-				return nil, cli.Usagef("--redis has a comma in an address; write %%2C for a comma in a password, " +
-					"and a scheme before each address")
+				return nil, cli.Usagef("%s has a comma in an address; write %%2C for a comma in a password, "+
+					"and a scheme before each address", c.source())
 			}
 			if address = strings.TrimSpace(address); !slices.Contains(list, address) {
 				list = append(list, address)
@@ -226,7 +197,7 @@ func (c *Flags) Validate(cfg config.Config) error {
 			}
 			allowed := strings.NewReplacer("Username and Password", "--username and --password-file",
 				"Password or in the address, or with Credentials", "--password-file or in the address").Replace(fault.Allowed)
-			return cli.Usagef("%s is %s; allowed is %s", name, fault.Value, allowed)
+			return cli.Usagef("%s is %s; allowed is %s", strings.Replace(name, "--redis", c.source(), 1), fault.Value, allowed)
 		}
 	}
 	return cli.Exit(cli.ExitUsage, err)

@@ -26,11 +26,27 @@ func TestServersAreLocatedByFlagThenEnvironmentThenDefault(t *testing.T) {
 	require.Equal(t, []string{defaultSentinel, ""}, located(Flags{sentinel: "m"}, nil))
 }
 
+// The test never connects, because somebody's server may be at the default address.
+func TestFlagThatTurnsTheFileOffNamesTheDefaultServer(t *testing.T) {
+	for flag, server := range map[string]string{"--cluster": defaultRedis, "--database=2": defaultRedis, "--sentinel=m": defaultSentinel} {
+		var c Flags
+		var cmd cobra.Command
+		c.Register(&cmd, "")
+		require.NoError(t, cmd.ParseFlags([]string{flag}))
+		c.applyDefaults(func(name string) string { return map[string]string{cli.EnvConfig: "f"}[name] })
+		var warnings []string
+		_, err := c.Config(func(text string) { warnings = append(warnings, text) })
+		require.NoError(t, err)
+		require.Len(t, warnings, 1)
+		require.Contains(t, warnings[0], "turns $REDLATCH_CONFIG off, so "+server+" is used")
+	}
+}
+
 func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	t.Parallel()
 	var f View
 	f.Register(&cobra.Command{}, "")
-	f.redis, f.guessed = []string{"127.0.0.1:1"}, true
+	f.redis, f.origin = []string{"127.0.0.1:1"}, fromDefault
 	_, err := f.Open(t.Context(), cli.Stdio{})
 	require.ErrorContains(t, err, "name another server with --redis")
 }

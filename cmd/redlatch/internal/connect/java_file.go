@@ -86,7 +86,7 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 		}
 	}
 	if err != nil {
-		return config.Config{}, cli.Usagef("--config: %w", err)
+		return config.Config{}, cli.Usagef("%s: %w", c.source(), err)
 	}
 	cfg.Username = cmp.Or(c.username, cfg.Username)
 	needed := c.passwordFile != "" || lacksPassword(cfg, warned)

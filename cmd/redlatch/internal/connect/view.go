@@ -46,7 +46,7 @@ func (v *View) OpenWith(ctx context.Context, std cli.Stdio, read func(warn func(
 		return nil, err
 	}
 	servers, err = locks.Open(ctx, v.OpenedConfig, typed)
-	if err != nil && v.guessed {
+	if err != nil && v.origin == fromDefault {
 		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, cli.EnvRedis)
 	}
 	return servers, cli.Exit(cli.ExitUnavailable, err)
