@@ -5,7 +5,6 @@ package connect
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -47,8 +46,8 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis has the addresses of the sentinels")
 	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; locks wait for the replicas")
 	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis; any but 0 turns $"+cli.EnvConfig+" off")
-	flags.StringVar(&c.username, "username", "", "user `name`; needs a password")
-	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default $"+cli.EnvPassword+")")
+	flags.StringVar(&c.username, "username", "", "user `name` (default: that of --config); needs a password")
+	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default: the password of --config, else $"+cli.EnvPassword+")")
 	flags.StringVar(&c.ca, "tls-ca", "", "PEM `file` with the certificate authorities for rediss:// (default: the system's)")
 	flags.StringVar(&c.cert, "tls-cert", "", "PEM `file` with the client's certificate, for servers that demand one")
 	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
@@ -158,21 +157,6 @@ func (c *Flags) addresses() ([]string, error) {
 		}
 	}
 	return list, nil
-}
-
-func (c *Flags) password() (string, error) {
-	if c.passwordFile == "" {
-		return os.Getenv(cli.EnvPassword), nil
-	}
-	content, err := os.ReadFile(c.passwordFile)
-	if err != nil {
-		return "", cli.Usagef("--password-file can't be read: %w", err)
-	}
-	password := strings.TrimRight(string(content), "\r\n")
-	if password == "" {
-		return "", cli.Usagef("--password-file is %s, which is empty", c.passwordFile)
-	}
-	return password, nil
 }
 
 // flagOf maps a field of config.Config to the flag that sets the field.

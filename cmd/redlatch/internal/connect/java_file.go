@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -71,44 +70,32 @@ func (j *javaFlags) options() (config.FileOptions, error) {
 func (c *Flags) OmitDoubts() { c.java.ownDoubts = true }
 
 func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
-	advice := c.advice()
 	options, err := c.java.options()
 	if err != nil {
 		return config.Config{}, err
 	}
-	options.Profiles, options.Advice = c.profiles, advice
+	options.Profiles, options.Advice = c.profiles, c.advice()
 	cfg, warned, err := config.LoadFile(c.file, options)
 	for _, w := range warned {
-		// Skip the warning about an unknown name mapper. Commands that need the mapper fail later,
-		// and the other commands do not use it.
-		if !strings.HasSuffix(w.Text, advice["NameMapper"]) && (!c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)) {
+		if c.concernsUser(w, cfg) {
 			warn(fmt.Sprintf("%s: %s", c.file, w))
 		}
 	}
 	if err != nil {
 		return config.Config{}, cli.Usagef("%s: %w", c.source(), err)
 	}
-	cfg.Username = cmp.Or(c.username, cfg.Username)
-	needed := c.passwordFile != "" || lacksPassword(cfg, warned)
-	if needed || cfg.Username == "default" && cfg.Password == "" { // the default user may have no password
-		if cfg.Password, err = c.password(); err == nil && cfg.Password == "" && needed {
-			err = cli.Usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, cli.EnvPassword)
-		}
-	}
-	return cfg, err
+	return c.logIn(cfg, warned, warn)
 }
 
-// lacksPassword reports whether the tool needs a password from outside the file, for example
-// because the file's password is encrypted or comes from a Java class. A file with only a user name
-// needs no password, because Redisson then connects as the default user.
-func lacksPassword(cfg config.Config, warned []config.Warning) bool {
-	var fault *config.FieldError
-	if _, err := cfg.WithDefaults(); errors.As(err, &fault) && fault.Field == "Username" {
-		return true
+// concernsUser reports whether to show a warning about the file from which cfg was loaded.
+func (c *Flags) concernsUser(w config.Warning, cfg config.Config) bool {
+	switch {
+	case strings.HasSuffix(w.Text, c.advice()["NameMapper"]):
+		return false // commands that need the unknown mapper fail later, and the others do not use it
+	case strings.HasPrefix(w.Text, "is missing, so the user has no effect"):
+		return c.passwordFile == "" && os.Getenv(cli.EnvPassword) == "" // else the user has a password
 	}
-	return cfg.Password == "" && cfg.Username == "" && slices.ContainsFunc(warned, func(w config.Warning) bool {
-		return strings.HasSuffix(w.Key, "password") || strings.HasSuffix(w.Key, "credentialsResolver")
-	})
+	return !c.java.ownDoubts || !slices.Contains(cfg.Doubts(), w)
 }
 
 // adviceInFlags replaces the advice in the messages of package config, which is about Go code, with
