@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
@@ -93,6 +94,9 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	if raw == "" {
 		return endpoint{}, addressFault("an empty address", addressForms)
 	}
+	if javafile.IsConnectionString(raw) {
+		return endpoint{}, addressFault(javafile.ConnectionString, javafile.URLInstead)
+	}
 	scheme, _, hasScheme := strings.Cut(raw, "://")
 	if !hasScheme {
 		return parseBare(raw)
@@ -171,7 +175,7 @@ func parseBare(raw string) (endpoint, *FieldError) {
 // notInHost reports whether r is invalid in a host name. url.Parse either rejects such a character,
 // or treats it as the end of the host.
 func notInHost(r rune) bool {
-	return r <= ' ' || r == 0x7f || strings.ContainsRune(`/@?#\"<>^{|}`+"`", r)
+	return r <= ' ' || r == 0x7f || strings.ContainsRune(`/@?#=\"<>^{|}`+"`", r)
 }
 
 func (e *endpoint) setHostPort(raw, host, port string) *FieldError {

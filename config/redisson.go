@@ -361,7 +361,11 @@ func (r *redissonReader) warnAt(at javafile.Position, text string) {
 }
 
 func (r *redissonReader) fault(at javafile.Position, value, allowed string) {
-	r.faults.add(at.String(), value, allowed)
+	// A list that is split at its commas has one position, so its items can repeat a fault.
+	fault := FieldError{Field: at.String(), Value: value, Allowed: allowed}
+	if !slices.ContainsFunc(r.faults, func(earlier *FieldError) bool { return *earlier == fault }) {
+		r.faults = append(r.faults, &fault)
+	}
 }
 
 // natMapper returns a function that translates addresses by the table, or nil if the table is

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redlatch/redlatch/config/internal/javafile"
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
@@ -104,8 +105,8 @@ type topology struct {
 //	skip_verify=true           accept any certificate; the same with ssl_cert_reqs=none
 //	ssl_check_hostname=false   accept a valid certificate for any name
 //
-// Config.WithDefaults returns an error for an invalid address. The error omits every part that may
-// be a password.
+// Config.WithDefaults returns an error for an invalid address, such as Azure's connection string
+// for .NET. The error omits every part that may be a password.
 //
 // Single waits for no replica, so a failover can lose a lock. If the server has replicas, use
 // Primary.
@@ -191,6 +192,10 @@ func External() Servers { return Servers{&topology{mode: ModeExternal}} }
 
 func describe(mode Mode, masterName string, raw ...string) Servers {
 	t := newTopology(mode)
+	if strings.Contains(masterName, ",") && javafile.IsConnectionString(masterName) { // String would show it
+		t.check(false, javafile.ConnectionString, masterNameForm+", and for each address "+javafile.URLInstead)
+		return Servers{t}
+	}
 	t.masterName = masterName
 	t.check(mode != ModeSentinel || masterName != "", "without the name of a master", masterNameForm)
 	t.check(len(raw) > 0, "without an address", "at least one address: "+addressForms)

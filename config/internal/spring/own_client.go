@@ -44,6 +44,9 @@ func (r *starter) readOwnServers(stem string, k ownKeys) {
 	for _, p := range append([]properties.Property{k.port, k.database, k.master, user, password}, k.addresses...) {
 		r.Sure(p.Position, p.Unknown)
 	}
+	if r.refusesConnectionString(stem, append([]properties.Property{k.port}, k.addresses...)...) {
+		return
+	}
 	if k.conflicting.Key != "" {
 		r.Refuse(k.conflicting.Position, "names other servers than "+first.String(),
 			"remove the one that the Java service ignores, or set its variable to nothing in the environment")

@@ -149,6 +149,9 @@ func (r *starter) readSpringServers(prefix string) {
 // springHost returns the server's address, built from the keys "host" and "port" under prefix.
 func (r *starter) springHost(prefix string) properties.Property {
 	host, port := r.setting(prefix+"host"), r.setting(prefix+"port")
+	if r.refusesConnectionString(prefix, host, port) {
+		return host
+	}
 	if host.Text = strings.TrimSpace(host.Text); host.Text == "" && !r.Failed() {
 		host = properties.Property{Position: javafile.Position{Key: prefix + "host"}, Text: "localhost"}
 		r.Warn(host.Position, "is not set, so the server is on localhost, as in Spring")
@@ -161,6 +164,16 @@ func (r *starter) springHost(prefix string) properties.Property {
 		host.Text += ":6379" // IPv6
 	}
 	return host
+}
+
+// refusesConnectionString adds a fault if one of the values is a connection string, and reports
+// whether it has. The advice names the key "url", because the keys "host" and "port" take no URL.
+func (r *starter) refusesConnectionString(prefix string, values ...properties.Property) bool {
+	i := slices.IndexFunc(values, func(p properties.Property) bool { return javafile.IsConnectionString(p.Text) })
+	if i >= 0 {
+		r.Wrong(values[i].Position, javafile.ConnectionString, "in "+prefix+"url "+javafile.URLInstead)
+	}
+	return i >= 0
 }
 
 // springNumber parses a non-negative integer as Spring converts a string: "010" is ten, not octal.
@@ -231,6 +244,9 @@ func (r *starter) readSpringTLS(prefix string) string {
 // readSpringURL stores the user and password from the URL in p, and returns the URL's host:port. It
 // adds a fault if the meaning of the URL depends on the Spring Boot release.
 func (r *starter) readSpringURL(prefix string, p properties.Property, scheme string) properties.Property {
+	if r.refusesConnectionString(prefix, p) {
+		return p
+	}
 	u, err := url.Parse(strings.TrimSpace(p.Text))
 	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "" || strings.Contains(u.Path+u.RawQuery+u.Fragment, "@") {
 		r.Refuse(p.Position, "is no URL that Spring reads",
