@@ -67,8 +67,44 @@ func TestMisplacedURLShowsNoPassword(t *testing.T) {
 		"URL", "help URL", "doctor URL", "doctor -redis=URL", "doctor --cluster=URL", "doctor --sentinel URL", "ls --config URL",
 		"inspect URL", "run job -- URL", "run -v --json URL -- true", "run --json --wait URL job -- true",
 	} {
-		_, stdout, stderr := here(t, strings.Fields(strings.Replace(line, "URL", "redis://app:s3cret@"+server.Addr(), 1))...)
-		require.NotEmpty(t, stdout+stderr, line)
-		require.NotContains(t, stdout+stderr, "s3cret", line)
+		for _, address := range []string{"redis://app:s3cret@" + server.Addr(), server.Addr() + ",password=s3cret/s3cret=,ssl=True"} {
+			_, stdout, stderr := here(t, strings.Fields(strings.Replace(line, "URL", address, 1))...)
+			require.NotEmpty(t, stdout+stderr, line)
+			require.NotContains(t, stdout+stderr, "s3cret", line)
+		}
 	}
+}
+
+// Azure shows its users a connection string for .NET. Nothing listens at its address here.
+var connectionStrings = []string{
+	"127.0.0.1:1,password=s3cret=,ssl=True,abortConnect=False", "127.0.0.1:1,password=s3cret/s3cret+s3cret=",
+	"rediss://127.0.0.1:1,password=s3cret=,ssl=True", "password=s3cret=,127.0.0.1:1",
+}
+
+func TestConnectionStringIsRefusedWithAdviceAndNotShown(t *testing.T) {
+	for _, text := range connectionStrings {
+		t.Setenv(cli.EnvRedis, text)
+		file := write(t, "redisson.yaml", "singleServerConfig: {address: '"+text+"'}")
+		for _, line := range []string{"ls", "inspect job", "doctor", "run job -- true", "run --json job -- true", "acquire --lease 1m job"} {
+			for flags, source := range map[string]string{
+				"": "$REDLATCH_REDIS", "--cluster": "$REDLATCH_REDIS", "--config " + file: "address (line 1)", "--redis " + text: "--redis",
+				"--primary --redis " + text: "--redis", "--sentinel m --redis 127.0.0.1:1 --redis " + text: "--redis",
+			} {
+				command, rest, _ := strings.Cut(line, " ")
+				stdout, stderr := exits(t, cli.ExitUsage, strings.Fields(command+" "+flags+" "+rest)...)
+				require.Contains(t, stderr, source+" is a connection string")
+				require.Contains(t, stderr, "a URL such as rediss://:xxxxx@host:port")
+				require.Equal(t, 1, strings.Count(stderr, "\n"), stderr)
+				require.NotContains(t, stdout+stderr, "s3cret")
+			}
+		}
+	}
+}
+
+func TestPasswordThatResemblesAConnectionStringWorks(t *testing.T) {
+	t.Parallel()
+	address := redistest.Start(t, redistest.WithPassword("a,password=b")).Addr()
+	exits(t, 0, "ls", "--redis", "redis://:a%2Cpassword=b@"+address)
+	exits(t, 0, "ls", "--redis", "redis://"+address+"?password=a%2Cpassword=b")
+	exits(t, 0, "ls", "--config", write(t, "redisson.yaml", "singleServerConfig: {address: 'redis://:a,password=b@"+address+"'}"))
 }

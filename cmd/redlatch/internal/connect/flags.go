@@ -151,6 +151,11 @@ func (c *Flags) addresses() ([]string, error) {
 				return nil, cli.Usagef("%s has a comma in an address; write %%2C for a comma in a password, "+
 					"and a scheme before each address", c.source())
 			}
+			if strings.Contains(address, "=") && !strings.Contains(address, "://") {
+				// The commas separate the options of a connection string, and no servers. Package
+				// config refuses such an option, and has the advice.
+				return []string{address}, nil
+			}
 			if address = strings.TrimSpace(address); !slices.Contains(list, address) {
 				list = append(list, address)
 			}

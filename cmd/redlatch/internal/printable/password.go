@@ -19,13 +19,20 @@ var serverURL = regexp.MustCompile(`(?i)(^|[^\pL\d_.:@]|\\[nrt]|\\u[\da-f]{4}|(^
 	`([\w.%-]*:(\d*\pL|[^\d\s@])[^@]*@)?` + // a password can have spaces, unless it looks like a port
 	`\S*[^\s'":;,]`) // the rest of the word, without the text's own punctuation
 
-// Redact hides the password of each server's URL in text. A user can put such a URL in the place of
-// any argument, and messages repeat wrong arguments.
+// passwordOption finds the password in a connection string of .NET, as Azure shows it:
+// host:6380,password=…,ssl=True. The last character is not the text's own punctuation.
+var passwordOption = regexp.MustCompile(`(?i)(,\s*password=)[^,\s]*[^,\s'":;]`)
+
+// Redact hides the password of each server's URL and of each connection string in text. A user can
+// put these in the place of any argument, and messages repeat wrong arguments.
 func Redact(text string) string {
-	if !strings.Contains(text, "://") {
-		return text
+	if strings.Contains(text, "://") {
+		text = serverURL.ReplaceAllStringFunc(text, Address)
 	}
-	return serverURL.ReplaceAllStringFunc(text, Address)
+	if strings.Contains(text, "=") {
+		text = passwordOption.ReplaceAllString(text, "${1}xxxxx")
+	}
+	return text
 }
 
 var queryPassword = regexp.MustCompile(`([?&])password=[^&]*`)

@@ -36,6 +36,19 @@ func TestRedactHidesOnlyPasswords(t *testing.T) {
 	}
 }
 
+func TestRedactHidesThePasswordOfAConnectionString(t *testing.T) {
+	t.Parallel()
+	for _, want := range []string{
+		`got "h:6380,password=xxxxx,ssl=True"`, "open h, Password=xxxxx: no such file", `"rediss://h:6380,ssl=True,password=xxxxx";`,
+	} {
+		require.Equal(t, want, Redact(strings.Replace(want, "xxxxx", "/Made+Up/Key=", 1)))
+	}
+	require.Equal(t, "redis://:xxxxx@h:1", Redact("redis://:a,password=b@h:1"))
+	for _, name := range []string{"cn=ann,ou=shop", "reset:password=1"} {
+		require.Equal(t, name, Redact(name))
+	}
+}
+
 func TestURLThatContinuesANameIsShownAsItIs(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{"mqtt:", "m", "锁", "7", "a_", "a.", "a@"} {
