@@ -120,7 +120,8 @@ func (s *Servers) stateHints(d *Details) []Hint {
 	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // long enough to see a renewal, which comes after a third of the timeout
 	risk := "If you free the lock, a holder that still works is not stopped."
 	if d.mayBeMinHold(s.Config.LockWatchdogTimeout) && !d.LeftToExpire { // which has a hint of its own
-		risk += " So long a TTL is also normal after a job, and freeing the lock can then let the job run again."
+		risk += " So long a TTL can come from a long lease or a long watchdog timeout. It can also be left by a finished job, " +
+			"and freeing the lock can then let the job run again."
 	}
 	return []Hint{{
 		Text:    "The lock ends in " + Short(d.TTL) + ", unless it is renewed.",
@@ -204,12 +205,13 @@ func goneHints(d *Details) (hints []Hint) {
 	return hints
 }
 
-// leftToExpireHint explains the lock that a finished job leaves behind.
+// leftToExpireHint explains a lock with a long TTL whose holder is not connected. The tool does not
+// know the holder's watchdog timeout, so it can't tell a finished job from a crash.
 func leftToExpireHint(d *Details) Hint {
-	h := hintf("The lock only waits out a minimum hold or a long lease. That is normal after a job, and freeing the lock " +
-		"can let the job run again. A holder that has crashed under such a lease looks the same.")
+	h := hintf("The lock only waits out a minimum hold or a long lease. Either a job has finished, and freeing the lock " +
+		"can let the job run again. Or the holder has crashed, and had a long lease or a long watchdog timeout.")
 	if len(d.others) > 0 {
-		h.Text += " So does a live holder whose client has a ClientName of its own."
+		h.Text += " A live holder whose client has a ClientName of its own looks the same."
 	}
 	return h
 }

@@ -29,8 +29,8 @@ type Details struct {
 	StringLock string `json:"stringLock,omitempty"` // "redsync" or "redislock", if the key looks like a lock of that library
 
 	At time.Time `json:"-"` // when it was read, by the server's clock
-	// LeftToExpire means that the only holder is not connected, and that the watchdog has not set the
-	// TTL. A finished job leaves such a lock behind, so that is no sign of a crash.
+	// LeftToExpire means that the only holder is not connected, and that the TTL is above the tool's
+	// watchdog timeout. A finished job leaves such a lock behind, so that is no proof of a crash.
 	LeftToExpire bool `json:"-"`
 
 	value  string   // the first bytes of the value, if the key is a string
