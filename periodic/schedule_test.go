@@ -157,7 +157,7 @@ func TestJobGoesOnWhenItsScheduleAdvancesAgain(t *testing.T) {
 	}
 }
 
-// hourlyIn is due each hour. Like some parsers, it is wrong about an hour that clocks skip or repeat.
+// hourlyIn is due each hour. Like some parsers, it is wrong about a skipped or repeated hour.
 func hourlyIn(t *testing.T, zone string) periodic.Schedule {
 	t.Helper()
 	place, err := time.LoadLocation(zone)
