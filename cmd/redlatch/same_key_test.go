@@ -15,8 +15,8 @@ import (
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 )
 
-// A setting must mean the same in each spelling, and beside each other setting. ways_test.go has the
-// table of the spellings. Each mix of them goes through all commands.
+// A setting must mean the same in each spelling, and beside each other setting. ways_test.go has
+// the table of the spellings. Each mix of them goes through all commands.
 func TestAllCommandsReachTheSameKeyHoweverTheSettingsAreGiven(t *testing.T) {
 	s := newStage(t)
 	for i, m := range pairwiseMixes() {

@@ -12,8 +12,8 @@ import (
 )
 
 // A way is one spelling of a setting. Where a setting is given twice, the value that must lose is
-// wrong. In a way that fails, the value that must lose is right. stage.prepare fills in the words in
-// angle brackets.
+// wrong. In a way that fails, the value that must lose is right. stage.prepare fills in the words
+// in angle brackets.
 type way struct {
 	given        string // flags, and variables as NAME=value
 	file         string // lines of the redisson.yaml

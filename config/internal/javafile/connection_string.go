@@ -2,8 +2,9 @@ package javafile
 
 import "strings"
 
-// These texts are the value and the advice of the fault for a connection string. They quote nothing,
-// because such a string has a password. A "+" must be encoded, because Redisson reads it as a space.
+// These texts are the value and the advice of the fault for a connection string. They quote
+// nothing, because such a string has a password. A "+" must be encoded, because Redisson reads it
+// as a space.
 const (
 	ConnectionString = "a connection string, as Azure shows it for .NET (not shown, it may hold a password)"
 	URLInstead       = `a URL such as rediss://:password@host:port, with "%2F" for each "/" and "%2B" for each "+" in the password; ` +
