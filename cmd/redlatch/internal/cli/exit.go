@@ -98,7 +98,7 @@ var fieldsToFlags = strings.NewReplacer(
 	"describe the servers by config.Sentinel", "add --sentinel NAME",
 	"describe it by config.Single, or its sentinels by config.Sentinel", "leave out --cluster, or name its sentinels with --sentinel",
 	"set Password, and Username where it knows several", "use --password-file or $"+EnvPassword+", and --username if it knows several",
-	"check Username and Password", "check --username and --password-file or $"+EnvPassword,
+	"check Username and Password", "check --username and --password-file or $"+EnvPassword+", or the log-in in --redis or --config",
 	"check SentinelUsername and SentinelPassword", "check the user and the password in --redis or --config",
 	"check TLS.RootCAs", "name its file with --tls-ca",
 	"check TLS.Certificates", "use --tls-cert and --tls-key",

@@ -185,7 +185,8 @@ func (c *Flags) Validate(cfg config.Config) error {
 				name = "the user in --redis"
 			}
 			allowed := strings.NewReplacer("Username and Password", "--username and --password-file",
-				"Password or in the address, or with Credentials", "--password-file or in the address").Replace(fault.Allowed)
+				"Password or in the address, or with Credentials", "--password-file or in the address",
+				"rediss stands for ssl=True", "rediss stands for ssl=True, and --password-file can replace \":password@\"").Replace(fault.Allowed)
 			return cli.Usagef("%s is %s; allowed is %s", strings.Replace(name, "--redis", c.source(), 1), fault.Value, allowed)
 		}
 	}
