@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -134,7 +135,7 @@ func TestRecipe_VariationsOfAJob(t *testing.T) {
 		report := func(ctx context.Context) (err error) {
 			defer func() {
 				if r := recover(); r != nil {
-					err = fmt.Errorf("panic: %v", r)
+					err = fmt.Errorf("panic: %v\n%s", r, debug.Stack())
 				}
 			}()
 			due.Store(periodic.Due(ctx))
@@ -144,7 +145,9 @@ func TestRecipe_VariationsOfAJob(t *testing.T) {
 		ctx := t.Context()
 		for _, tenant := range []string{"ann", "bob"} {
 			ctx, cancel := context.WithCancel(ctx)
-			go periodic.New(client, "lock:job:report:"+tenant, schedule).Run(ctx, report) //nolint:errcheck // as in the manual
+			go func() {
+				assert.ErrorIs(t, periodic.New(client, "lock:job:report:"+tenant, schedule).Run(ctx, report), context.Canceled)
+			}()
 			time.Sleep(time.Minute)
 			cancel()
 		}
@@ -157,7 +160,7 @@ func TestRecipe_VariationsOfAJob(t *testing.T) {
 			require.EqualValues(t, 3, job.runs.Load(), "only the first start has a run")
 		}
 
-		require.EqualError(t, redlatch.Run(ctx, rlock.New(client, "lock:job:report"), report), "panic: a bug")
+		require.ErrorContains(t, redlatch.Run(ctx, rlock.New(client, "lock:job:report"), report), "panic: a bug\ngoroutine")
 		require.Zero(t, due.Load())
 	})
 }
