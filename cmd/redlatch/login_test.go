@@ -65,12 +65,14 @@ func TestPasswordFileIsReadAgainBesideAFile(t *testing.T) {
 	}
 }
 
-func TestWarningsSayWhichPasswordIsUsed(t *testing.T) {
+func TestFilesPasswordWinsOverTheVariableOnlyForTheFilesUser(t *testing.T) {
 	address := "singleServerConfig: {address: 'redis://" + withOps(t).Addr() + "'}\n"
 	t.Setenv(cli.EnvPassword, "right")
 	file := write(t, "redisson.yaml", address+"password: sesame")
-	_, stderr := exits(t, cli.ExitUnavailable, "inspect", "--config", file, "--username", "ops", "job")
-	require.Contains(t, stderr, "the password of "+file+" wins over $REDLATCH_PASSWORD")
+	_, stderr := exits(t, cli.ExitFailed, "inspect", "--config", file, "--username", "ops", "job")
+	require.Empty(t, stderr, "the variable has the password of this user")
+	t.Setenv(cli.EnvConfig, file)
+	exits(t, 0, "ls", "--username", "ops")
 	_, stderr = exits(t, cli.ExitFailed, "inspect", "--config", file, "--username", "default", "job")
 	require.Empty(t, stderr, "the file's password is that of this user")
 	_, stderr = exits(t, cli.ExitFailed, "inspect", "--config", write(t, "redisson.yaml", address+"username: ops"), "job")
@@ -80,4 +82,18 @@ func TestWarningsSayWhichPasswordIsUsed(t *testing.T) {
 func TestPasswordOfTheVariableDoesNoHarmAtAServerWithoutOne(t *testing.T) {
 	t.Setenv(cli.EnvPassword, "for another server")
 	exits(t, 0, "ls", "--config", write(t, "redisson.yaml", "singleServerConfig: {address: '"+redistest.Start(t).URL()+"'}"))
+}
+
+func TestSentinelsKeepTheFilesPasswordIfTheToolHasItsOwnUser(t *testing.T) {
+	t.Parallel()
+	for name, sentinels := range map[string][]redistest.Option{"with a password": {redistest.WithSentinelPassword("sesame")}, "without": nil} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			group := redistest.StartSentinel(t, append(sentinels, redistest.Steady(), redistest.WithPassword("sesame"), redistest.WithUser("ops on >right ~* &* +@all"))...)
+			servers := group.Servers()
+			file := write(t, "redisson.yaml", fmt.Sprintf("sentinelServersConfig: {masterName: %s, sentinelAddresses: ['%s']}\npassword: sesame",
+				servers.MasterName(), servers.Addresses()[0]))
+			exits(t, 0, "run", "--config", file, "--username", "ops", "--password-file", write(t, "password", "right"), "job", "--", "true")
+		})
+	}
 }

@@ -47,7 +47,7 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; locks wait for the replicas")
 	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis; any but 0 turns $"+cli.EnvConfig+" off")
 	flags.StringVar(&c.username, "username", "", "user `name` (default: that of --config); needs a password")
-	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default: the password of --config, else $"+cli.EnvPassword+")")
+	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default: the password that --config has for this user, else $"+cli.EnvPassword+")")
 	flags.StringVar(&c.ca, "tls-ca", "", "PEM `file` with the certificate authorities for rediss:// (default: the system's)")
 	flags.StringVar(&c.cert, "tls-cert", "", "PEM `file` with the client's certificate, for servers that demand one")
 	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
@@ -186,7 +186,7 @@ func (c *Flags) Validate(cfg config.Config) error {
 			}
 			allowed := strings.NewReplacer("Username and Password", "--username and --password-file",
 				"Password or in the address, or with Credentials", "--password-file or in the address",
-				"rediss stands for ssl=True", "rediss stands for ssl=True, and --password-file can replace \":password@\"").Replace(fault.Allowed)
+				"rediss stands for ssl=True", "rediss stands for ssl=True, and rediss://host:port with --password-file works too").Replace(fault.Allowed)
 			return cli.Usagef("%s is %s; allowed is %s", strings.Replace(name, "--redis", c.source(), 1), fault.Value, allowed)
 		}
 	}

@@ -84,7 +84,7 @@ func (c *Flags) fromFile(warn func(string)) (config.Config, error) {
 	if err != nil {
 		return config.Config{}, cli.Usagef("%s: %w", c.source(), err)
 	}
-	return c.logIn(cfg, warned, warn)
+	return c.logIn(cfg, warned)
 }
 
 // concernsUser reports whether to show a warning about the file from which cfg was loaded.

@@ -26,9 +26,10 @@ const OrderHelp = `All commands find the servers by the same flags. The first of
 demo ignores 2 to 4.
 
 --username, --codec and --name-prefix win over a file. The password is that of
---password-file, else that of the file, else $` + cli.EnvPassword + `. A log-in or a
-database in the URL of --redis or $` + cli.EnvRedis + ` must agree with these flags and
-that password. --database 0 must agree with the file too.`
+--password-file, else that of the file, else $` + cli.EnvPassword + `. If --username
+names another user than the file does, the variable comes before the file. A
+log-in or a database in the URL of --redis or $` + cli.EnvRedis + ` must agree with
+these flags and that password. --database 0 must agree with the file too.`
 
 // origin says where [Flags.Locate] has found the servers.
 type origin int

@@ -29,17 +29,19 @@ func (c *Flags) password() (string, error) {
 }
 
 // logIn applies the log-in of the flags and the environment to the configuration from a file.
-// --username and --password-file win over the file, and the file's password wins over the variable.
-// warned has the warnings about the file.
-func (c *Flags) logIn(cfg config.Config, warned []config.Warning, warn func(string)) (config.Config, error) {
+// --username and --password-file win over the file. The file's password wins over the variable only
+// for the file's own user. warned has the warnings about the file.
+func (c *Flags) logIn(cfg config.Config, warned []config.Warning) (config.Config, error) {
 	password, err := c.password()
-	switch {
-	case err != nil:
+	if err != nil {
 		return config.Config{}, err
-	case c.passwordFile != "" || cfg.Password == "":
+	}
+	otherUser := c.username != "" && c.username != cmp.Or(cfg.Username, defaultUser)
+	if password != "" && (c.passwordFile != "" || cfg.Password == "" || otherUser) {
+		if otherUser && cfg.Servers.Mode() == config.ModeSentinel { // the sentinels keep Java's password
+			cfg.SentinelPassword = cmp.Or(cfg.SentinelPassword, cfg.Password)
+		}
 		cfg.Password = password
-	case c.username != "" && c.username != cmp.Or(cfg.Username, defaultUser) && password != "" && password != cfg.Password:
-		warn("the password of " + c.file + " wins over $" + cli.EnvPassword + ", also for the user of --username; --password-file would win over both")
 	}
 	if c.username != "" || c.passwordFile != "" {
 		cfg.Username = cmp.Or(c.username, cfg.Username)
