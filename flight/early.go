@@ -14,11 +14,18 @@ import (
 // Releases trigger the reads. Reads on a timer would grow with the length of a build, and could
 // return a draft that the build has stored.
 
+// valueFoundError is the cause of a wait that an early read has ended. The observer for Prometheus
+// looks for its method ValueFound, so that no alert takes such waits for a stuck lock.
+type valueFoundError struct{}
+
+func (valueFoundError) Error() string { return "the value was found without the lock" }
+func (valueFoundError) ValueFound()   {}
+
 // startEarlyReads reads after signals on released, and calls endWait when it has found the value.
 //
 // stop returns that value, also to later calls. It cancels a running read, which may itself wait
 // for the lock. It then awaits that read for up to grace, so that calls of get do not overlap.
-func (f *flight[V]) startEarlyReads(ctx context.Context, get getFunc[V], endWait func(),
+func (f *flight[V]) startEarlyReads(ctx context.Context, get getFunc[V], endWait context.CancelCauseFunc,
 ) (released chan struct{}, stop func() (value V, found bool)) {
 	released = make(chan struct{}, 1)
 	result := make(chan V, 1)
@@ -28,7 +35,7 @@ func (f *flight[V]) startEarlyReads(ctx context.Context, get getFunc[V], endWait
 		if value, found := f.readAfterReleases(ctx, get, released); found {
 			result <- value
 			if ctx.Err() == nil { // or stop may have missed the value, and endWait would cancel a build
-				endWait()
+				endWait(valueFoundError{})
 			}
 		}
 	}()

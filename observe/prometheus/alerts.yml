@@ -166,13 +166,15 @@ groups:
             Shorten the work under the lock, or split its name: see docs/busy-locks.md.
 
       # Over 5 % of the calls time out without seeing a release, or no call succeeds at all. A bare
-      # semaphore and a countdown latch have no holder that could be stuck.
+      # semaphore and a countdown latch have no holder that could be stuck. A process that finds a
+      # cache's value after a release needs no lock, so that counts as a success too.
       - alert: RedlatchNoneAcquired
         expr: >-
           sum without (instance, pod, result, cause) (rate(redlatch_calls_total{cause="held lock", kind!~"semaphore|countdown"}[5m]))
             > 0.05 * sum without (instance, pod, result, cause) (rate(redlatch_calls_total[5m]))
           or sum without (instance, pod) (rate(redlatch_waits_total{kind!~"semaphore|countdown"}[5m])) > 0
             unless sum without (instance, pod, result) (rate(redlatch_acquisitions_total{result="ok"}[5m])) > 0
+            unless sum without (instance, pod, result, cause) (rate(redlatch_calls_total{cause="value found"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

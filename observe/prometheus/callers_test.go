@@ -6,6 +6,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/countdown"
+	"github.com/redlatch/redlatch/flight"
 	"github.com/redlatch/redlatch/leader"
 	"github.com/redlatch/redlatch/observe/prometheus"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -30,6 +32,7 @@ const stuckName = "order:stuck"
 type process struct {
 	t                  *testing.T
 	watched, unwatched *redlatch.Client
+	others             [2]*redlatch.Client // of another service
 }
 
 // expect checks a caller's error. Callers have their own goroutines, and must not stop the test.
@@ -49,6 +52,35 @@ func locks(name string, wait, work, pause time.Duration) caller {
 		}
 		time.Sleep(pause)
 	}
+}
+
+func hangsUpAfter(patience time.Duration) caller {
+	return func(ctx context.Context, p process) {
+		ctx, hangUp := context.WithCancel(ctx)
+		defer hangUp()
+		time.AfterFunc(patience, hangUp)
+		p.expect(redlatch.Run(ctx, rlock.New(p.watched, stuckName), block), context.Canceled)
+		time.Sleep(20 * time.Second)
+	}
+}
+
+// readsCacheOfOthers misses a value once a minute, just after two pods of another service. So this
+// process always finds the value without the lock, and never acquires.
+func readsCacheOfOthers(ctx context.Context, p process) {
+	ctx = context.WithoutCancel(ctx)
+	var stored atomic.Bool
+	get := func(context.Context) (int, bool, error) { time.Sleep(ms); return 1, stored.Load(), nil }
+	build := func(context.Context) (int, error) { time.Sleep(3 * time.Second); stored.Store(true); return 1, nil }
+	var calls sync.WaitGroup
+	for _, client := range append(p.others[:], p.watched) {
+		calls.Go(func() {
+			_, err := flight.NewGroup[int](client, "price:", time.Minute).Do(ctx, "tea", get, build)
+			p.expect(err, nil)
+		})
+		time.Sleep(10 * ms)
+	}
+	calls.Wait()
+	time.Sleep(time.Minute)
 }
 
 // losesAt lets one lease expire, between two scrapes.
@@ -101,7 +133,7 @@ func runCallers(t *testing.T, callers []caller) (scrapes recording) {
 			group, _, _ := strings.Cut(name, ":")
 			return group
 		}})
-		p := process{t, server.Client(redlatch.WithObserver(m)), server.Client(redlatch.WithObserver(m))}
+		p := process{t, server.Client(redlatch.WithObserver(m)), server.Client(redlatch.WithObserver(m)), [2]*redlatch.Client{server.Client(), server.Client()}}
 		m.Watch(p.watched)
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -137,6 +169,7 @@ func TestStuckAndLostLocksAlertAndIntendedWaitsDoNot(t *testing.T) {
 		{"long waits time out among many good calls", "LongWaits", []caller{locks(stuckName, 30*second, 0, minute), goodEvery(2 * second)}},
 		{"short waits time out", "NoneAcquired", []caller{locks(stuckName, 3*second, 0, 44*second)}},
 		{"one call in ten meets a stuck name", "NoneAcquired", []caller{locks(stuckName, 2*second, 0, 61*second), goodEvery(7 * second)}},
+		{"all callers hang up at a stuck lock", "NoneAcquired", []caller{hangsUpAfter(200 * ms)}},
 		{"a call waits for ever", "StuckWaiters", []caller{forever, goodEvery(minute)}},
 		{"a call waits for ever beside a standby", "StuckWaiters", []caller{forever, standsBy}},
 		{"a hold is lost before the first scrape", "LockLost", []caller{losesAt(0)}},
@@ -147,6 +180,7 @@ func TestStuckAndLostLocksAlertAndIntendedWaitsDoNot(t *testing.T) {
 		{"a semaphore is sold out", "", []caller{buysSoldOut(100*ms, 11*second)}},
 		{"a buyer always waits at a sold-out semaphore", "", []caller{buysSoldOut(22*second, 0), buysSoldOut(13*second, 0)}},
 		{"a latch stays closed", "", []caller{pollsLatch}},
+		{"another service builds a shared cache", "", []caller{readsCacheOfOthers}},
 		{"a leader's standby", "", []caller{standsBy}},
 	} {
 		check := func(fired []string) { assert.Equal(t, c.alerts, strings.Join(fired, " "), c.name) }

@@ -32,7 +32,7 @@ type Tokens struct { // once in each pod
 	refreshing atomic.Bool
 }
 
-const margin = 5 * time.Minute // well below a token's life
+const margin = 5 * time.Minute // well below a token's life, or pods refresh every few seconds
 
 func (t *Tokens) Get(ctx context.Context) (Token, error) {
 	token, err := t.load(ctx)
