@@ -2,8 +2,12 @@ module github.com/redlatch/redlatch
 
 go 1.26.0
 
-// These versions can give a lock two owners after a refused PING. See docs/upgrading.md.
-retract [v0.0.0-0, v0.0.0-20270102071646-7853e4c6527e]
+retract (
+	// With WithRedis or a Dialer, packet loss can give a lock two owners. See docs/older-releases.md.
+	[v0.0.0-0, v0.0.0-20270102152510-a11031a2922b]
+	// These versions can give a lock two owners after a refused PING. See docs/older-releases.md.
+	[v0.0.0-0, v0.0.0-20270102071646-7853e4c6527e]
+)
 
 require (
 	charm.land/bubbletea/v2 v2.3.0

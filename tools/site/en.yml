@@ -51,7 +51,6 @@ nav:
       - guarantees.md
       - edge-cases.md
       - benchmarks.md
-      - older-releases.md
   - For contributors:
       - contributing/packages.md
       - contributing/changes.md
