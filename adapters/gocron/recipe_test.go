@@ -10,34 +10,34 @@ import (
 	"testing/synctest"
 	"time"
 
-	cron "github.com/go-co-op/gocron/v2"
+	"github.com/go-co-op/gocron/v2"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
-	"github.com/redlatch/redlatch/adapters/gocron"
+	lockcron "github.com/redlatch/redlatch/adapters/gocron"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
 )
 
 // addJob is the code of docs/recipes.md, which test/docs checks.
-func addJob(scheduler cron.Scheduler, client *redlatch.Client, name, crontab string,
-	shortestInterval time.Duration, task cron.Task,
-) (cron.Job, error) {
-	locker := gocron.NewLocker(func(job string) redlatch.Locker {
+func addJob(scheduler gocron.Scheduler, client *redlatch.Client, name, crontab string,
+	shortestInterval time.Duration, task gocron.Task,
+) (gocron.Job, error) {
+	locker := lockcron.NewLocker(func(job string) redlatch.Locker {
 		return rlock.New(client, "lock:job:"+job)
 	}, redlatch.WithMinHold(shortestInterval/2)).RetryFor(10 * time.Second)
-	return scheduler.NewJob(cron.CronJob(crontab, false), task,
-		cron.WithName(name), cron.WithDistributedJobLocker(locker))
+	return scheduler.NewJob(gocron.CronJob(crontab, false), task,
+		gocron.WithName(name), gocron.WithDistributedJobLocker(locker))
 }
 
 // withScheduler calls use with a scheduler that has one daily job.
-func withScheduler(client *redlatch.Client, report func() error, use func(cron.Scheduler)) error {
-	scheduler, err := cron.NewScheduler(cron.WithLocation(time.UTC))
+func withScheduler(client *redlatch.Client, report func() error, use func(gocron.Scheduler)) error {
+	scheduler, err := gocron.NewScheduler(gocron.WithLocation(time.UTC))
 	if err != nil {
 		return err
 	}
-	_, err = addJob(scheduler, client, "report", "0 23 * * *", 24*time.Hour, cron.NewTask(report))
+	_, err = addJob(scheduler, client, "report", "0 23 * * *", 24*time.Hour, gocron.NewTask(report))
 	if err == nil {
 		use(scheduler)
 	}
@@ -57,11 +57,11 @@ func runPods(t *testing.T, jobs ...*countedJob) {
 	server := redlatchtest.New(t)
 	for range 3 {
 		client := server.Client()
-		scheduler, err := cron.NewScheduler(cron.WithLocation(time.UTC), cron.WithLimitConcurrentJobs(2, cron.LimitModeWait))
+		scheduler, err := gocron.NewScheduler(gocron.WithLocation(time.UTC), gocron.WithLimitConcurrentJobs(2, gocron.LimitModeWait))
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, scheduler.Shutdown()) })
 		for i, job := range jobs {
-			_, err := addJob(scheduler, client, fmt.Sprint("job", i), job.crontab, job.interval, cron.NewTask(func() {
+			_, err := addJob(scheduler, client, fmt.Sprint("job", i), job.crontab, job.interval, gocron.NewTask(func() {
 				job.runs.Add(1)
 				time.Sleep(job.takes)
 			}))
@@ -109,7 +109,7 @@ func TestRetryOfAFailedJobIsSkippedWithinTheMinimumHold(t *testing.T) {
 			return errors.New("no paper")
 		}
 		server := redlatchtest.New(t)
-		require.NoError(t, withScheduler(server.Client(), report, func(scheduler cron.Scheduler) {
+		require.NoError(t, withScheduler(server.Client(), report, func(scheduler gocron.Scheduler) {
 			scheduler.Start()
 			for _, want := range []int32{1, 1, 2} { // after 0, 7 and 14 hours
 				require.NoError(t, scheduler.Jobs()[0].RunNow())
@@ -135,7 +135,7 @@ func TestOneProcessDoesTheRunIfRedisStallsWhenItIsDue(t *testing.T) {
 					for _, skew := range []time.Duration{0, 0, 100 * time.Millisecond} {
 						client := server.Client()
 						processes.Go(func() {
-							assert.NoError(t, withScheduler(client, report, func(scheduler cron.Scheduler) {
+							assert.NoError(t, withScheduler(client, report, func(scheduler gocron.Scheduler) {
 								scheduler.Start()
 								time.Sleep(time.Minute + skew)
 								assert.NoError(t, scheduler.Jobs()[0].RunNow())
@@ -167,8 +167,8 @@ func TestProcessThatLosesDoesNotWait(t *testing.T) {
 		server := redlatchtest.New(t)
 		redlatchtest.Hold(t, rlock.New(server.Client(), "lock:job:report"))
 		client := server.Client()
-		locker := gocron.NewLocker(func(job string) redlatch.Locker { return rlock.New(client, "lock:job:"+job) })
-		lockTakes := func(ctx context.Context, l *gocron.Locker, want error) time.Duration {
+		locker := lockcron.NewLocker(func(job string) redlatch.Locker { return rlock.New(client, "lock:job:"+job) })
+		lockTakes := func(ctx context.Context, l *lockcron.Locker, want error) time.Duration {
 			began := time.Now()
 			lock, err := l.Lock(ctx, "report")
 			require.Nil(t, lock)

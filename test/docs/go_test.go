@@ -40,7 +40,7 @@ var modules = []module{
 	{"observe/prometheus", "lockmetrics.", []string{"lockmetrics github.com/redlatch/redlatch/observe/prometheus"}},
 	{"observe/otel", "otel.", []string{"github.com/redlatch/redlatch/observe/otel"}},
 	{"adapters/gocron", "gocron.", []string{
-		"github.com/redlatch/redlatch/adapters/gocron", "cron github.com/go-co-op/gocron/v2",
+		"lockcron github.com/redlatch/redlatch/adapters/gocron", "github.com/go-co-op/gocron/v2",
 	}},
 	{"adapters/goredis", "goredis.", []string{
 		"github.com/redlatch/redlatch/adapters/goredis", "redis github.com/redis/go-redis/v9",
