@@ -13,11 +13,18 @@
 //
 //	cfg := config.Config{Servers: config.Single("redis://127.0.0.1:6379")}
 //	client, err := redlatch.Open(ctx, cfg, redlatch.WithLogger(slog.Default()))
-//	…
+//	if err != nil {
+//		return err
+//	}
+//	defer client.Close()
+//
 //	lock := rlock.New(client, "lock:order:1001")
 //	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
-//		return ship(ctx) // ctx is cancelled when the client learns that the lock is lost
+//		return pack(ctx) // ctx is cancelled when the client learns that the lock is lost
 //	})
+//
+// config.Single waits for no replica, so a failover can lose a lock. If your Redis has replicas,
+// use config.Sentinel, config.Cluster or config.Primary.
 //
 // Use [Run] for most work: its error says only what became of the work. Use [Do] if you must also
 // know whether Redis has confirmed the release. To skip the work if the lock is busy, pass
@@ -30,11 +37,19 @@
 //
 // # What is guaranteed
 //
-// While Hold.Err is nil and Hold.Context is not done, no other owner has the lock. The conditions
-// are: Redis has not lost the key (by a crash without persistence, a failover before replication,
-// or an operator's DEL), and clocks run at the same speed within config.Config.DriftMargin. Package
-// rwlock adds a condition for read holds beside Java readers. Nobody else's lock is ever released
-// or renewed. A call that fails leaves no lock behind, once Redis answers.
+// While Hold.Err is nil and Hold.Context is not done, no other owner holds the lock, in Go or Java.
+// There are six conditions:
+//
+//   - Redis still has the key: no crash, eviction, failover, deletion or forced release has removed
+//     it. Set "maxmemory-policy noeviction" on the servers.
+//   - The clocks run at the same speed, within config.Config.DriftMargin.
+//   - No request reaches Redis over 2 minutes late, as it can through a proxy or a tunnel.
+//   - If Go and Java share a read lock, Go's lease is at most Java's lockWatchdogTimeout.
+//   - No open client was restored from a snapshot, such as that of a virtual machine.
+//   - Each name is used for one kind of lock.
+//
+// Nobody else's lock is ever released or renewed. A call that fails leaves no lock behind, once
+// Redis answers.
 //
 // # What is not
 //
@@ -70,8 +85,8 @@
 //	err = redlatch.Run(ctx, nightly, func(ctx context.Context) error { // one process runs the job
 //		group, ctx := errgroup.WithContext(ctx)
 //		for _, id := range orders {
-//			group.Go(func() error { // one goroutine at a time ships the order
-//				return redlatch.Run(ctx, rlock.New(client, "lock:order:"+id), ship)
+//			group.Go(func() error { // one goroutine at a time packs the order
+//				return redlatch.Run(ctx, rlock.New(client, "lock:order:"+id), pack)
 //			})
 //		}
 //		return group.Wait()

@@ -166,7 +166,11 @@ type Config struct {
 	//
 	// Redisson accepts any value above 0, but Redlatch requires at least 100 ms. With less,
 	// renewals would be under 33 ms apart, and an ordinary garbage collection pause could lose the
-	// lock. A hold survives an outage or a failover that lasts up to two thirds of this time.
+	// lock.
+	//
+	// A hold survives an outage or a failover if Redis keeps the lock, and a renewal succeeds while
+	// the hold is still valid. Just before a renewal, a hold has the least time left: 19.7 s by
+	// default, which is two thirds of the lease minus the margin of DriftMargin.
 	// Range: 100 ms to MaxLease, in whole milliseconds; the rest is cut off. 0 means the default,
 	// 30 s.
 	// YAML: lockWatchdogTimeout.
