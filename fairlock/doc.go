@@ -1,47 +1,63 @@
-// Package fairlock is the fair lock: the counterpart of Redisson's. Owners get it in the order in
-// which they came, across all processes and both languages.
+// Package fairlock is the fair lock: one owner at a time does the work, and the waiters of all
+// processes get the lock in the order in which they came. Use it if no caller may starve. Otherwise
+// prefer package rlock, which costs the server less.
 //
-// # What is guaranteed
+//	exports := fairlock.New(client, "lock:export") // the client is from redlatch.Open
+//	err := redlatch.Run(ctx, exports, func(ctx context.Context) error {
+//		return export(ctx) // ctx is cancelled when the client learns that the lock is lost
+//	}, redlatch.WithWait(time.Minute))
 //
-// At most one owner holds the lock. That owner may enter it several times. All waiters are in one
-// queue in Redis, and its head gets the lock. A waiter gives up when its wait limit expires, its
-// context is done, or its client closes. It leaves the queue before its call returns, or, if the
-// server can't be reached, as soon as it can.
+// All waiters are in one queue in Redis, and its head gets the lock. The owner may enter the lock
+// several times. A waiter gives up when its wait limit expires, its context is done, or its client
+// closes. It leaves the queue before its call returns, or, if the server can't be reached, as soon
+// as it can. A TryLock without a wait does not join the queue, and is refused while another owner
+// is queued.
 //
-// # What is not
+// # What is not guaranteed
+//
+//   - A free lock waits for the head of the queue, so one slow or dead waiter delays all others. A
+//     Go waiter removes a crashed waiter after about 12 s. If only Java waits, or if the process is
+//     merely suspended, each of its calls blocks the queue until that call's wait limit, or else
+//     for config.Config.FairLockWaitTimeout, which is 5 minutes by default.
+//   - A waiter can lose its place. If the reply to an acquisition is lost with the connection, the
+//     lock is given back, and its waiter joins the end of the queue. Different wait limits on one
+//     lock can have the same effect; see below.
+//   - The order helps only while the lock can serve all its calls. In an overload, few calls may
+//     succeed, and the client skips waiters that have too little time left. The page on
+//     [busy locks] says when a wait limit helps, and when to use a plain lock.
+//   - As with every lock, Redis can lose the key, and paused work can outlast its hold. Package
+//     redlatch lists all conditions of the [guarantees].
+//
+// # Sharing the lock with Java
+//
+// The lock is that of Redisson's getFairLock, and the waiters of both languages stand in the same
+// queue. config.Config.FairLockWaitTimeout must be equal in all processes.
+//
+// # Deadlines of waiters
 //
 // A waiter that crashes stays in the queue until its deadline: W after it could have got the lock,
 // where W is its wait limit, or else config.Config.FairLockWaitTimeout. In Redisson, the waiters
 // behind it wait that long, and the delays of several dead waiters add up. Redlatch removes them
 // sooner: once the lock has been free for one fallback poll and the head of the queue is not
 // subscribed, it drops all waiters of the head's client. A live Java waiter that loses its
-// subscription for that long is dropped too.
+// subscription for that long is dropped too. A TryLock that removes a dead waiter takes 0.3 s
+// longer.
 //
 // Mixing wait limits on one lock makes other waiters' deadlines earlier, in Redisson too (§14 of
 // the [protocol]). A live waiter that is dropped for this reason rejoins at the end of the queue,
 // within one fallback poll.
-//
-// The answer to an acquisition can be lost with the connection. Then the lock is given back, and
-// its waiter joins the end of the queue.
 //
 // Each acquisition moves the deadlines of all waiters. Where 32 or more waiters of Redlatch are
 // next, one move serves several acquisitions, so their average cost does not grow with the queue.
 // If all of those crash and only Java is left, their delays add up to at most a fifteenth more,
 // given equal wait limits. Java's acquisitions, and waiters that give up, walk the whole queue.
 //
-// A TryLock without a wait does not join the queue, and is refused while another owner is queued. A
-// TryLock that removes a dead waiter takes 0.3 s longer.
-//
 // # Data in Redis
 //
-// The raw name is a hash as in package rlock. redisson_lock_queue:{name} is the list of waiting
-// owners. redisson_lock_timeout:{name} is the sorted set of their deadlines, in milliseconds of the
-// server's clock. Each waiter listens on a channel of its own,
-// redisson_lock__channel:{name}:<owner>, on which a release publishes "0" for the head of the queue
-// (§5 of the [protocol]). While another owner of the same client holds the lock, a waiter does not
-// listen for the first 20 ms: it expects a hand-off. While a free lock waits for its head,
-// redisson_unlock_latch:{name}:head says since when, and the same name with :deferred has the moves
-// that are put off. Only Redlatch reads these two, and they have a TTL.
+// The lock is a hash as in package rlock. Beside it are a list of the waiting owners, and a sorted
+// set of their deadlines by the server's clock. Each waiter listens on a channel of its own. While
+// another owner of the same client holds the lock, a waiter does not listen for the first 20 ms: it
+// expects a hand-off. §1 and §5 of the [protocol] have the keys and messages.
 //
 // # Lease
 //
@@ -55,4 +71,6 @@
 // crash of all processes, and the first caller that comes later removes them once they expire.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [guarantees]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md#exclusion
+// [busy locks]: https://github.com/redlatch/redlatch/blob/main/docs/busy-locks.md
 package fairlock

@@ -1,22 +1,38 @@
-// Package multilock takes several locks as one: the counterpart of Redisson's multi-lock and
-// RedLock. The members can be locks of any kind, of different clients and servers, sides of
-// read/write locks, and multi-locks themselves.
+// Package multilock takes several locks as one. Use [New] for work on several resources that have a
+// lock each, such as two accounts. Callers that list the locks in different orders do not deadlock.
 //
-// # Overview
+//	from, to := rlock.New(client, "lock:account:7"), rlock.New(client, "lock:account:9")
+//	err := redlatch.Run(ctx, multilock.New(from, to), func(ctx context.Context) error {
+//		return transfer(ctx) // ctx is cancelled when the client learns that either lock is lost
+//	})
 //
-// New makes a lock that is held when all of its members are. Use it for work on several resources
-// that have a lock each, such as two accounts.
+// The locks are the multi-lock's members. They can be locks of any kind, of different clients and
+// servers, sides of read/write locks, and multi-locks themselves.
 //
-// NewRed makes a lock that is held when more than half of its members are, n/2+1 of n. Use it for
-// one lock that outlives the loss of a server: the members are locks of one name on independent
-// servers, usually three or five.
+// Use [NewRed] for one lock that outlives the loss of a server. This RedLock is held when more than
+// half of its members are, n/2+1 of n. The members are locks of one name on independent servers,
+// usually three or five, with a client for each server:
 //
-// Both are Lockers, and their holds are used like those of any other lock. The only query is
-// IsHeldBy, as in Redisson; for anything else, query the members. All members are held by one
-// owner, so code that gets the hold's context can re-enter any member that is still held, or the
-// whole lock, until Unlock begins. If the caller's context already holds some members, those keep
-// their owner and the rest get a new one. IsHeldBy is then false for both owners, so check the
-// hold's context instead.
+//	const name = "lock:nightly"
+//	nightly := multilock.NewRed(rlock.New(a, name), rlock.New(b, name), rlock.New(c, name))
+//	err := redlatch.Run(ctx, nightly, report)
+//
+// # What is not guaranteed
+//
+//   - Waiters get the whole lock in any order, also within a process, and also if the members are
+//     fair locks.
+//   - A RedLock does not exclude the holder of a single member, because it can reach its majority
+//     without that member. A lock from New does exclude that holder.
+//   - A RedLock assumes servers that remember what they granted. A server that restarts without its
+//     data within a lease can give a second owner a majority. Set config.Config.RestartDelay, keep
+//     such a server away for the longest lease, or let it write to disk each time. The clocks must
+//     also run at the same speed, within config.Config.DriftMargin.
+//   - A holder that is paused for longer than its lease (a suspended machine, a long garbage
+//     collection) does not notice in time, whatever the lock is. If a late write does harm, let the
+//     data refuse it by a fencing token, which a RedLock does not have. One good server with
+//     replicas and a lock of package fencedlock is often better.
+//   - A single TryLock of a RedLock can fail for all of several callers that come at the same
+//     moment, if each of them gets some members. With a wait limit, or with Lock, one succeeds.
 //
 // # What is guaranteed
 //
@@ -29,27 +45,16 @@
 //   - The hold is lost as soon as a member is or, for NewRed, as soon as no majority is left. The
 //     cause says which member and why. ValidUntil is the time until which enough members are valid.
 //
-// # What is not guaranteed
+// # Holds and re-entry
 //
-// Order. Waiters get the whole lock in any order, also within a process, and also if the members
-// are fair locks.
+// A multi-lock is a redlatch.Locker, and its holds are used like those of any other lock. The only
+// query is IsHeldBy, as in Redisson; for anything else, query the members. All members are held by
+// one owner, so code that gets the hold's context can re-enter any member that is still held, or
+// the whole lock, until Unlock begins. If the caller's context already holds some members, those
+// keep their owner and the rest get a new one. IsHeldBy is then false for both owners, so check the
+// hold's context instead.
 //
-// Exclusion of single members by NewRed. A lock from New and the holder of one of its members
-// exclude each other, but a red lock can reach its majority without that member.
-//
-// The limits of the Redlock algorithm apply to NewRed. It assumes clocks that run at about the same
-// speed (config.Config.DriftMargin is for the difference), and members that remember what they
-// granted. A server that restarts without its data within a lease can give a second owner a
-// majority. Keep such a server away for the longest lease before it comes back, or let it write to
-// disk each time. A holder that is paused for longer than its lease (a suspended machine, a long
-// garbage collection) does not notice in time, whatever the lock is. If a late write does harm, let
-// the data refuse it by a fencing token, which a RedLock does not have. One good server with
-// replicas and a fenced lock is often better.
-//
-// A single TryLock of NewRed can fail for all of several callers that come at the same moment, if
-// each of them gets some members. With a wait limit, or with Lock, one of them succeeds.
-//
-// # Data in Redis
+// # Data in Redis, and Java
 //
 // A multi-lock has no keys of its own (§10 of the [protocol]). Each member is an ordinary lock in
 // Redis, and its release wakes its waiters. So Java takes part with a getMultiLock or a

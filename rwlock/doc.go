@@ -1,37 +1,58 @@
-// Package rwlock is the read/write lock: the counterpart of Redisson's RReadWriteLock. Many owners
-// read at a time, or one writes.
+// Package rwlock is the read/write lock: many owners read at a time, or one owner writes, in all
+// processes that use the same Redis and the same name.
 //
-// # What is guaranteed
+//	prices := rwlock.New(client, "lock:prices") // the client is from redlatch.Open
+//	err := redlatch.Run(ctx, prices.Read(), func(ctx context.Context) error {
+//		return readPrices(ctx) // other readers can be here too, but no writer
+//	})
+//	…
+//	err = redlatch.Run(ctx, prices.Write(), func(ctx context.Context) error {
+//		return changePrices(ctx) // no other owner reads or writes
+//	})
 //
-// While an owner holds the write side, no other owner holds either side. An owner can enter each
-// side several times. A writer may take the read side too, and keep it when it releases the write
-// side: then readers can enter and writers can't (a downgrade). The release cancels the writer's
-// context, so the example gives the reader a context of its own.
+// [redlatch.Run] waits for its side of the lock, renews it during the work, and releases it
+// afterwards. The work's context is cancelled when the client learns that the lock is lost. Pass
+// [redlatch.WithWait] to limit the wait.
 //
-// # What is not
+// Each call is an owner of its own, but a call with the work's context re-enters the lock. An
+// owner can enter each side several times. A writer may take the read side too, and keep it after
+// it has released the write side: then readers can enter and writers can't. The example of this
+// downgrade gives the reader a context of its own, because the release cancels that of the writer.
 //
-// A reader can't become a writer. Asking for the write side while holding only the read side is
-// redlatch.ErrReentry at once, since the owner would wait for itself. In one client, waiting
-// writers get the lock in the order of their calls, except that waiters with too little time left
-// can be skipped, as at a plain lock. Between clients, the order is not guaranteed.
+// # What is not guaranteed
 //
-// # Readers and writers take turns
+//   - A reader can't become a writer. An owner that holds only the read side and asks for the write
+//     side gets redlatch.ErrReentry at once, because it would wait for itself. Release the read
+//     side, take the write side, and read the data again.
+//   - A writer can starve while reads always overlap, because Java's readers and single attempts,
+//     such as TryLock without a wait, ignore a waiting writer.
+//   - Beside Java's readers, a read lease must be at most Java's lockWatchdogTimeout. Java's
+//     renewal cuts a longer lease short, so a writer could get in while a read hold seems valid.
+//   - As with every lock, Redis can lose the key, and paused work can outlast its hold. Package
+//     redlatch lists all conditions of the [guarantees].
 //
-// A new reader lets an earlier writer in, whether that is in Go or Java, as with sync.RWMutex. So
-// that a read nested in another owner's read can't deadlock, those who wait pass the writer after
-// 2 s, then after 4 s more, and so on. A re-entry and a single attempt never yield. Writers leave
-// waiting readers their turn. Java readers never yield, and can starve writers.
+// # Order of waiters
+//
+// A new reader waits behind an earlier writer, in Go or Java, as with sync.RWMutex. A read that is
+// nested in another owner's read could then deadlock, so waiting readers pass the writer after 2 s,
+// then after 4 s more, and so on. Writers leave waiting readers their turn.
+//
+// Go processes that wait to write take turns in order of arrival. A process has one place in that
+// line for all its writers, so calls of different processes have no strict order. Java services,
+// re-entries and single attempts skip the line, and a process that is slow to take its turn can be
+// passed. One client serves its writers in the order of their calls, except in an overload. The
+// page on [busy locks] has the exact rules.
+//
+// # Sharing the lock with Java
+//
+// The lock is the RReadWriteLock of Redisson's getReadWriteLock, so readers and writers can be in
+// either language.
 //
 // # Data in Redis
 //
-// The raw name is a hash. Its field mode is "read" or "write". Each reader has a field "<owner>",
-// the writer "<owner>:write", with the hold count. Each reader has a marker, the key
-// {name}:<owner>:rwlock_timeout:1, whose TTL is the longest lease of its read holds. (Redisson has
-// one for each hold, and reads Redlatch's as its own.) Messages go to redisson_rwlock:{name}: "0"
-// when the last reader leaves, "1" when a writer does (§6 of the [protocol]). When a writer leaves
-// but keeps read holds, Redisson publishes nothing. Redlatch publishes "1", so that other readers
-// enter without waiting for the TTL. Readers count the waiting writers by a "2", which Redisson
-// ignores.
+// The lock is a hash with its mode, "read" or "write", and with the hold count of each owner. Each
+// reader also has a key whose TTL is the longest lease of its read holds. §1, §6 and §16 of the
+// [protocol] have the keys and messages, and say where they differ from Redisson's.
 //
 // # Lease
 //
@@ -48,8 +69,7 @@
 // before it, crashed readers can keep the lock until the released lease would have expired.
 //
 // A Java reader's watchdog sets the TTL of the hash to its own lockWatchdogTimeout, even if other
-// readers have longer leases. So beside Java readers, keep read leases within that timeout.
-// Otherwise a writer could get in while a read hold still seems valid.
+// readers have longer leases.
 //
 // # Failure handling
 //
@@ -58,4 +78,6 @@
 // reader or writer enters beside its holder, as in Redisson.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [guarantees]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md#exclusion
+// [busy locks]: https://github.com/redlatch/redlatch/blob/main/docs/busy-locks.md
 package rwlock

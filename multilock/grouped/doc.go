@@ -1,12 +1,33 @@
-// Package grouped takes some values of one name as one lock: the counterpart of Redisson's
-// getMultiLock(name, values), 3.38 and later. [New] is for Java clients with StringCodec, and
-// [NewWithCodec] for others, such as those with Redisson's default.
+// Package grouped locks many items of one set in one request, such as some seats of a flight. The
+// set has a name, and each item is a value under that name.
 //
-// # Overview
+//	seats := grouped.New(client, "lock:flight:42", "12A", "12B", "12C")
+//	err := redlatch.Run(ctx, seats, func(ctx context.Context) error {
+//		return book(ctx) // ctx is cancelled when the client learns that a seat's lock is lost
+//	})
 //
-// Locks of one name exclude each other where they have a value in common, and only there. All
-// values are taken by one script, all of them or none. So no caller waits while it holds a part, no
-// order needs to be kept, and up to [MaxValues] values need one key only.
+// Locks of one name exclude each other only if they have a value in common, so bookings of other
+// seats run in parallel. One script takes all values or none. So no caller waits while it holds a
+// part, the order of the values does not matter, and up to [MaxValues] values need only one key.
+//
+// # What is not guaranteed
+//
+//   - Waiters for different sets of values have no order. A waiter can wait long, or starve, while
+//     others take its values one after the other; see below.
+//   - An owner that holds a set can't take a different set that overlaps with it. Take all the
+//     values in one lock.
+//   - A large or busy set is not cheap. All its values are on one server, which answers nobody else
+//     while a script visits them, and each release wakes the waiters of all values. If callers wait
+//     for single items, use package multilock.
+//   - As with every lock, Redis can lose the key, and paused work can outlast its hold. Package
+//     redlatch lists all conditions of the [guarantees].
+//
+// # Sharing the lock with Java
+//
+// The lock is that of Redisson's getMultiLock(name, values), 3.38 and later. All processes must
+// encode the values alike. Otherwise they take different locks, and no error says so. [New] is for
+// Java clients with StringCodec, and [NewWithCodec] for others, such as those with Redisson's
+// default; see package codec.
 //
 // # Data in Redis
 //
@@ -19,18 +40,18 @@
 //
 // An owner can re-enter a lock with exactly the same values. If the values only overlap with a set
 // that it holds, the call fails at once with redlatch.ErrReentry instead of deadlocking; Redisson
-// would allow it. Take all the values in one lock instead. To tell sets apart, the owner field ends
-// with a mark of the values, which Java ignores.
+// would allow it. To tell sets apart, the owner field ends with a mark of the values, which Java
+// ignores.
 //
-// # Order
+// # Order of waiters
 //
-// Waiters for the same values get them in the order of their calls within a client, except that
-// waiters with too little time left can be skipped, as at a plain lock. Between locks, and between
-// clients, there is no order: a waiter can wait long while others take its values one after the
-// other. Beside a client that keeps an overlapping set of values busy, a wait can take over half a
-// second even if all holds are short. If the waiter's round trip is over 30 ms, the waiter meets
-// that client's pauses only by chance, which can take dozens of holds. If those holds last over
-// 5 s, the wait can last for as long as that client stays busy.
+// Waiters for the same set of values are served as in package rlock: Go processes take turns in
+// order of arrival, and a client serves its waiters in order, except in an overload.
+//
+// Between different sets there is no order. Beside a client that keeps an overlapping set of values
+// busy, a wait can take over half a second even if all holds are short. If the waiter's round trip
+// is over 30 ms, the waiter meets that client's pauses only by chance, which can take dozens of
+// holds. If those holds last over 5 s, the wait can last for as long as that client stays busy.
 //
 // # Lease
 //
@@ -46,4 +67,5 @@
 // plain lock in Java waits until the whole hash is gone.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [guarantees]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md#exclusion
 package grouped
