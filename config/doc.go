@@ -1,11 +1,36 @@
 // Package config has the settings of a Redlatch client: where Redis is, how to log in, and the
-// times and limits of its locks. It also has the rules for the names of locks.
+// times and limits of its locks. Only Config.Servers is required:
 //
-// # Settings
+//	cfg := config.Config{
+//		Servers:  config.Sentinel("mymaster", "s1:26379", "s2:26379", "s3:26379"),
+//		Password: os.Getenv("REDIS_PASSWORD"),
+//	}
+//	client, err := redlatch.Open(ctx, cfg)
 //
-// Only Config.Servers is required:
+// Choose the function that describes your Redis:
 //
-//	config.Config{Servers: config.Single("redis://127.0.0.1:6379")}
+//   - [Single] is for one server without replicas, or for a proxy that hides them:
+//     config.Single("redis://127.0.0.1:6379").
+//   - [Sentinel] is for a master that sentinels watch. If there are sentinels, use them, even if a
+//     load balancer also leads to the master.
+//   - [Cluster] is for a Redis Cluster.
+//   - [Primary] is for one address that leads to the current master, such as the primary endpoint
+//     of a managed service, or a Kubernetes Service.
+//   - [MasterSlave] and [Replicated] are for a master and replicas whose addresses you list.
+//
+// # What is not guaranteed
+//
+//   - Single waits for no replica, even if the server has some. So a failover can lose a lock, and
+//     let a second owner in.
+//   - With the other choices, an acquisition by default needs the confirmation of one replica, or
+//     of none if all are gone. A failover can still promote a replica that lacks the lock. To
+//     demand all replicas, set Config.CheckLockSyncedSlaves to [SyncedSlavesAtLeast] their number.
+//   - No setting of the client keeps Redis from evicting a lock, or from losing it in a restart.
+//     Set "maxmemory-policy noeviction" on the servers, and see Config.RestartDelay.
+//
+// The manual has the settings for three [levels of safety].
+//
+// # Defaults and checks
 //
 // A zero field means its default, which is the same as in Redisson 4.8.0. To turn a setting off,
 // use NoRetry, NoLinger, NoDNSMonitoring, NoHandOff or SyncedSlavesOff. Config.WithDefaults checks
@@ -14,7 +39,8 @@
 //
 // # Sharing locks with Redisson
 //
-// These settings must be equal in all processes that share a lock:
+// Redisson is the Java library whose locks Redlatch can share. These settings must be equal in all
+// processes that share a lock:
 //
 //   - The server and Database, and NameMapper. Otherwise there are two locks instead of one.
 //   - FairLockWaitTimeout. Otherwise live waiters are removed from the queue of a fair lock.
@@ -53,4 +79,5 @@
 // The package starts no goroutine and opens no connection.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
+// [levels of safety]: https://github.com/redlatch/redlatch/blob/main/docs/guarantees.md
 package config

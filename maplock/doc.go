@@ -1,19 +1,30 @@
-// Package maplock has the locks that Redisson makes for one key of a map, or one value of a set:
-// getMap(name).getLock(key), getFairLock(key) and getReadWriteLock(key).
+// Package maplock takes the lock that a Java service on Redisson uses for one key of a map, or for
+// one value of a set. If no Java service shares the lock, use package rlock with any name.
 //
-// # Overview
+//	// In Java: redisson.getMap("carts").getLock(1001L)
+//	cart := maplock.Of(client, "carts", codec.Kryo5, int64(1001))
+//	err := redlatch.Run(ctx, cart.Lock(), func(ctx context.Context) error {
+//		return checkOut(ctx) // ctx is cancelled when the client learns that the lock is lost
+//	})
 //
-// These are ordinary plain, fair and read/write locks with a derived name. RMap, RMapCache,
-// RMultimap, RSet and RSetCache derive it alike, and @Cacheable(sync = true) on Redisson's cache
-// manager takes the plain lock of its key, with the cache's name as the map.
+// Redisson derives the lock's name from the collection's name and from the key as Java's codec
+// encodes it. Package codec says which codec and which Go type to pass. [Key.Lock], [Key.FairLock]
+// and [Key.ReadWriteLock] return ordinary locks of that name, with the guarantees and the limits of
+// the packages rlock, fairlock and rwlock.
 //
-// # What is guaranteed, and what is not
+// # What is not guaranteed
 //
-// Go and Java exclude each other if the collection's name, the codec and the key's type are the
-// same; see package codec. If one differs, each takes another lock, and no error says so.
+//   - Go and Java exclude each other only if the collection's name, the codec and the key's type
+//     are the same. If one differs, each takes another lock, and no error says so.
+//   - A lock does not touch the collection, and put or remove in Java do not look at the lock.
+//   - The plain, fair and read/write locks of one key have three names, and do not exclude each
+//     other.
 //
-// A lock does not touch the collection, and put or remove in Java do not look at it. The plain,
-// fair and read/write locks of one key have three names, and do not exclude each other.
+// # Which locks of Java
+//
+// The locks are those of getLock(key), getFairLock(key) and getReadWriteLock(key). RMap, RMapCache,
+// RMultimap, RSet and RSetCache derive their names alike. @Cacheable(sync = true) on Redisson's
+// cache manager takes the plain lock of its key, with the cache's name as the map.
 //
 // # Data in Redis
 //
