@@ -11,16 +11,16 @@
 //	cfg.ClockTokens = true // tokens keep growing when Redis loses data
 //	client, err := redlatch.Open(ctx, cfg)
 //	…
-//	lock := fencedlock.New(client, "lock:order:1001")
-//	hold, err := lock.Lock(ctx)
+//	orders, err := sqlgate.New(sqlgate.Table{Dialect: sqlgate.Postgres, Name: "orders"})
 //	…
-//	err = orders.Update(hold.Context(), db, 1001, hold.Token(), sqlgate.Values{"state": "shipped"})
-//	if err != nil {
-//		return err // after gate.ErrStale nothing was written
-//	}
+//	lock := fencedlock.New(client, "lock:order:1001")
+//	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
+//		token := redlatch.HoldOf(ctx).Token() // an old token gets gate.ErrStale, and writes nothing
+//		return orders.Update(ctx, db, 1001, token, sqlgate.Values{"state": "shipped"})
+//	})
 //
-// where orders is a gate of package gate/sqlgate. Redisson has methods of their own for this
-// (lockAndGetToken, tryLockAndGetToken). Here each call gives a hold with a token, with a lease, a
+// Here orders is a gate of package gate/sqlgate. Redisson has methods of their own for the token
+// (lockAndGetToken, tryLockAndGetToken). In Go each call gives a hold with a token, with a lease, a
 // wait or neither. TryLock on a lock that is held answers at once; Redisson's tryLockAndGetToken
 // without a wait does not.
 //

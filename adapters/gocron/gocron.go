@@ -1,10 +1,11 @@
-// Package gocron lets the schedulers of several processes share their jobs, with
-// github.com/go-co-op/gocron/v2. Java services can take part with Redisson's getLock.
+// Package gocron lets the schedulers of several processes share their jobs, so that only one
+// process does each run. It is for programs that use github.com/go-co-op/gocron/v2, which the code
+// below imports as cron. For a new job, prefer Redlatch's package periodic, which needs no minimum
+// hold to be chosen.
 //
-// For a new job, prefer Redlatch's package periodic, which needs no minimum hold to be chosen.
-//
-// With a [Locker], each run of a CronJob is done by whoever gets its lock. Give each job its own
-// Locker, with a minimum hold of half the job's shortest interval:
+// With a [Locker], each run of a CronJob is done by whoever gets its lock. The minimum hold keeps
+// that lock after a short run, so that a late process does not repeat the run. Give each job its
+// own Locker, with a minimum hold of half the job's shortest interval:
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 //		return rlock.New(client, "lock:job:"+job)
@@ -33,6 +34,10 @@
 // A job does not learn that its lock or the leadership is lost, and another process may begin the
 // next run. A long job does its work in redlatch.Run, with a lock of another name. The context of
 // the work ends when that lock is lost.
+//
+// # Sharing jobs with Java
+//
+// Java services can take part with Redisson's getLock.
 package gocron
 
 import (

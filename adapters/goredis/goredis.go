@@ -1,12 +1,22 @@
-// Package goredis takes the servers and the log-in of a program that uses
-// github.com/redis/go-redis/v9 over into a config.Config:
+// Package goredis makes a config.Config from a client of github.com/redis/go-redis/v9, or from its
+// options. So a program that already uses go-redis describes its servers and its log-in only once:
 //
-//	cfg, err := goredis.Config(rdb) // or the options that it was made with
-//	…
+//	cfg, err := goredis.Config(rdb) // with Sentinel, pass the options of rdb instead
+//	if err != nil {
+//		return err
+//	}
 //	client, err := redlatch.Open(ctx, cfg)
 //
 // Redlatch makes connections of its own: it must know which server has answered, and send no
 // request twice.
+//
+// # What is not guaranteed
+//
+//   - The result for a standalone client is a config.Single, which waits for no replica, so a
+//     failover can lose a lock. If the server has replicas, use config.Servers.AsPrimary.
+//   - Timeouts, retries and the size of the pool are not copied. [Config] lists what is copied, and
+//     the options that it refuses, such as OnConnect.
+//   - A Dialer from redis.NewDialer can be dropped together with its TLS; see [Config].
 package goredis
 
 import (

@@ -1,18 +1,34 @@
-// Package gormgate is the gate of package sqlgate for programs that use gorm.io/gorm. It refuses
-// the transaction of a holder whose fencing token is older than the row's fence. Call Admit in a
+// Package gormgate keeps a former holder of a lock from overwriting the work of a later holder. It
+// is for programs that use gorm.io/gorm.
+//
+// Each hold of a fenced lock has a growing number, its token. A row keeps the highest token that it
+// has seen in a column, its fence. [Gate.Admit] refuses an older token, so call it first in each
 // transaction, and then read and write with GORM:
 //
 //	stock, err := gormgate.New(sqlgate.Table{Dialect: sqlgate.MySQL, Name: "stocks", Key: "item"})
 //	…
-//	err = db.WithContext(context.WithoutCancel(ctx)).Transaction(func(tx *gorm.DB) error {
-//		if err := stock.Admit(ctx, tx, "lamp", hold.Token()); err != nil {
-//			return err // gate.ErrStale: the lock has passed to another holder
-//		}
-//		// Only the commit must outlast ctx. The model's table must be the gate's.
-//		return tx.WithContext(ctx).Model(&Stock{}).Where("item = ?", "lamp").Update("price", 25).Error
+//	lock := fencedlock.New(client, "lock:stock:lamp")
+//	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
+//		// The commit must outlast ctx, or the lock could be released before the commit arrives.
+//		return gormDB.WithContext(context.WithoutCancel(ctx)).Transaction(func(tx *gorm.DB) error {
+//			if err := stock.Admit(ctx, tx, "lamp", redlatch.HoldOf(ctx).Token()); err != nil {
+//				return err // gate.ErrStale: the lock has passed to another holder
+//			}
+//			lamp := tx.WithContext(ctx).Model(&Stock{}).Where("item = ?", "lamp")
+//			return lamp.Update("price", 25).Error // the model's table must be the gate's
+//		})
 //	})
 //
-// Package sqlgate describes the tables, the guarantees and the errors.
+// # What is not guaranteed
+//
+//   - The gate does not protect a read before Admit, or stop a writer that never calls Admit.
+//   - A rollback to a savepoint undoes an admission. A nested Transaction of GORM is a savepoint,
+//     so call Admit in the outermost transaction.
+//   - Tokens can repeat or restart when Redis loses data. Open the lock's client with
+//     config.Config.ClockTokens, so that they keep growing.
+//   - Save can lower the fence, unless the model's field is read-only; see below.
+//
+// This is the gate of package [sqlgate], which describes the tables, the guarantees and the errors.
 //
 // # Models
 //

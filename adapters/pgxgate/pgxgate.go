@@ -1,17 +1,33 @@
-// Package pgxgate is the gate of package sqlgate for programs that use github.com/jackc/pgx/v5
-// without database/sql. It refuses the transaction of a holder whose fencing token is older than
-// the row's fence:
+// Package pgxgate keeps a former holder of a lock from overwriting the work of a later holder. It
+// is for programs that use github.com/jackc/pgx/v5 without database/sql.
+//
+// Each hold of a fenced lock has a growing number, its token. A row keeps the highest token that it
+// has seen, its fence, in a column "fence BIGINT NOT NULL DEFAULT 0". [Gate.Admit] refuses an older
+// token, so call it first in each transaction:
 //
 //	stock, err := pgxgate.New(sqlgate.Table{Name: "stock", Key: "item"})
 //	…
-//	err = pgx.BeginFunc(context.WithoutCancel(ctx), pool, func(tx pgx.Tx) error {
-//		if err := stock.Admit(ctx, tx, "lamp", hold.Token()); err != nil {
-//			return err // gate.ErrStale: the lock has passed to another holder
-//		}
-//		// Read and write with tx here.
+//	lock := fencedlock.New(client, "lock:stock:lamp")
+//	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
+//		// The commit must outlast ctx, or the lock could be released before the commit arrives.
+//		return pgx.BeginFunc(context.WithoutCancel(ctx), pool, func(tx pgx.Tx) error {
+//			if err := stock.Admit(ctx, tx, "lamp", redlatch.HoldOf(ctx).Token()); err != nil {
+//				return err // gate.ErrStale: the lock has passed to another holder
+//			}
+//			_, err := tx.Exec(ctx, "UPDATE stock SET price = 25 WHERE item = 'lamp'")
+//			return err
+//		})
 //	})
 //
-// Package sqlgate describes the tables, the guarantees and the errors.
+// # What is not guaranteed
+//
+//   - The gate does not protect a read before Admit, or stop a writer that never calls Admit.
+//   - A rollback to a savepoint undoes an admission. A nested transaction of pgx is a savepoint,
+//     so call Admit in the outermost transaction.
+//   - Tokens can repeat or restart when Redis loses data. Open the lock's client with
+//     config.Config.ClockTokens, so that they keep growing.
+//
+// This is the gate of package [sqlgate], which describes the tables, the guarantees and the errors.
 package pgxgate
 
 import (

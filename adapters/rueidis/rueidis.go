@@ -1,5 +1,24 @@
-// Package rueidis takes the servers and the log-in of a program that uses rueidis over into a
-// config.Config.
+// Package rueidis makes a config.Config from a client of github.com/redis/rueidis and its options.
+// So a program that already uses rueidis describes its servers and its log-in only once. Both
+// packages have the same name, so rename one of them:
+//
+//	import lockrueidis "github.com/redlatch/redlatch/adapters/rueidis"
+//
+//	cfg, err := lockrueidis.Config(rdb, options) // rdb is from rueidis.NewClient(options)
+//	if err != nil {
+//		return err
+//	}
+//	client, err := redlatch.Open(ctx, cfg)
+//
+// Redlatch makes connections of its own: it must know which server has answered, and send no
+// request twice. That is safer than sharing the program's connections by redlatch.WithRedis.
+//
+// # What is not guaranteed
+//
+//   - The result for a standalone client is a config.Single, which waits for no replica, so a
+//     failover can lose a lock. If the server has replicas, use config.Servers.AsPrimary.
+//   - Timeouts, retries and the size of the pool are not copied. [Config] lists what is copied, and
+//     the options that it refuses, such as a dial function.
 package rueidis
 
 import (

@@ -1,4 +1,18 @@
 // Package synclock makes a sync.Locker of a lock, for code that takes one, such as sync.NewCond.
+//
+//	mu := synclock.New(ctx, rlock.New(client, "lock:order:1001"))
+//	mu.Lock()
+//	defer mu.Unlock()
+//
+// A sync.Locker has no context and returns no error. So where you can change the code, use
+// [redlatch.Run], which does not have the limits below.
+//
+// # What is not guaranteed
+//
+//   - The work does not learn that the lock is lost. It goes on while another process has the lock.
+//   - Lock has no wait limit, and waits through an outage of Redis.
+//   - Lock panics if ctx ends, or if waiting can't help, as after the client was closed. Each later
+//     Lock panics too. So give [New] a context that lasts as long as the sync.Locker is in use.
 package synclock
 
 import (

@@ -12,6 +12,11 @@
 //	holder 33   lock ── paused beyond its lease ──────────────── write(33): ErrStale
 //	holder 34                             lock ── write(34): admitted
 //
+// A server that alone writes some files checks the token that each caller sends:
+//
+//	var files gate.Memory // one for all requests
+//	err := files.Do(ctx, "report.pdf", token, write) // after gate.ErrStale, write has not run
+//
 // There is a gate for each place: [Memory] for resources of this process, package sqlgate for rows
 // of an SQL database, package redisgate for keys in Redis. Each is a package of its own, so that no
 // program compiles in what it does not use. To fence another place (files, object stores with

@@ -3,7 +3,7 @@
 //
 // # Overview
 //
-//	stock := redisgate.New(client) // any rueidis client, also of another Redis than the lock's
+//	stock := redisgate.New(rdb) // any rueidis client, also of another Redis than the lock's
 //	err := stock.Set(ctx, "stock:1001", hold.Token(), "12", 0)
 //	if err != nil {
 //		return err // gate.ErrStale: the lock has passed to another holder, and nothing was written
