@@ -129,7 +129,7 @@ func TestPanicInACallersCodeLeavesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
-				r := fixture.New(t, longHandOff)
+				r := fixture.New(t, fixture.LongHandOff)
 				hold := r.Take(r.Lock())
 				release := func() { r.Release(hold) }
 				l := rlock.New(r.Client, fixture.LockName, rlock.Spin(func() backoff.BackOff { return spin(release) }))

@@ -220,14 +220,6 @@ func TestReleaseInDoubtDoesNotHitTheNextHoldOfItsOwner(t *testing.T) {
 	}, fixture.NoRetry)
 }
 
-// longHandOff makes a hand-off happen whenever a waiter listens.
-func longHandOff(c *config.Config) {
-	c.HandOffWindow, c.HandOffLimit, c.FallbackPoll, c.RetryAttempts = time.Minute, 10_000, time.Minute, 1000
-	if c.Servers.Mode() == config.ModeMasterSlave { // replicas may take a third of Unlock's time, or there is no hand-off
-		c.Timeout, c.SlavesSyncTimeout = fixture.Span(3*time.Second), fixture.Span(time.Second)
-	}
-}
-
 // byRequest makes a hand-off need a request: the lease has to be set anew.
 var byRequest = redlatch.WithMaxHold(time.Hour)
 
@@ -281,7 +273,7 @@ func TestHandOffInDoubtArrives(t *testing.T) {
 			r.Release(next)
 		})
 		r.RequireNothingLeft()
-	}, longHandOff)
+	}, fixture.LongHandOff)
 }
 
 // A waiter that gives up while it is being handed the lock leaves nothing.
@@ -306,7 +298,7 @@ func TestHandOffToAWaiterThatGivesUpLeavesNothing(t *testing.T) {
 		})
 		r.RequireNothingLeft()
 		r.Release(r.Take(r.OtherLock()))
-	}, longHandOff)
+	}, fixture.LongHandOff)
 }
 
 // An extension in doubt never makes the hold believe in more than Redis has, and does not touch the
@@ -423,7 +415,7 @@ func TestRefusedHandOffAndReleaseTakeOneTimeoutTogether(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		const timeout = 3200 * time.Millisecond // the pauses between the tries fill most of the hand-off's part
-		r := fixture.New(t, longHandOff, func(c *config.Config) { c.Timeout = timeout })
+		r := fixture.New(t, fixture.LongHandOff, func(c *config.Config) { c.Timeout = timeout })
 		hold := r.Take(r.Lock())
 		waiter := r.Start(r.Lock(), byRequest)
 		r.AwaitListener()
