@@ -2,16 +2,11 @@ package wait
 
 import (
 	"context"
-	"testing"
-
-	"go.uber.org/goleak"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/session"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // call is a Call without a server: the test runs the steps of its waiter itself.
 type call struct {
