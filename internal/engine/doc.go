@@ -44,11 +44,11 @@
 // to 5. Calls behind the first call in the wait queue sleep without any request. How the first call
 // sleeps depends on its mode, and each mode has a file in package wait:
 //
-//   - waitlist.go, for most locks: the waiter has an entry in the wait list, which orders the
+//   - mode_waitlist.go, for most locks: the waiter has an entry in the wait list, which orders the
 //     waiting Go clients in Redis. It tries again when a message says that its turn has come.
-//   - subscribe.go, for fair locks: the waiter subscribes to its channel, and tries again after
-//     each message. The fair queue in Redis, which Java shares, keeps the order (fair.go).
-//   - poll.go, for spin locks: the waiter tries again after each delay of a back-off.
+//   - mode_subscribe.go, for fair locks: the waiter subscribes to its channel, and tries again
+//     after each message. The fair queue in Redis, which Java shares, keeps the order (fair.go).
+//   - mode_poll.go, for spin locks: the waiter tries again after each delay of a back-off.
 //
 // A subscribed waiter also tries again when the holder's lease expires, and at a slow fallback
 // poll, because a message can be lost. In every mode, a hand-off can deliver the lock instead; see

@@ -6,12 +6,12 @@ type mode uint8
 
 const (
 	// modeSubscribe subscribes to the lock's channel, and tries after each message. It is the only
-	// mode that ignores the wait list in Redis. See subscribe.go.
+	// mode that ignores the wait list in Redis. See mode_subscribe.go.
 	modeSubscribe mode = iota
 	// modeWaitList takes an entry in the wait list in Redis, and tries when that list notifies the
-	// waiter. See waitlist.go.
+	// waiter. See mode_waitlist.go.
 	modeWaitList
-	// modePoll receives no messages, and tries after each delay of a back-off. See poll.go.
+	// modePoll receives no messages, and tries after each delay of a back-off. See mode_poll.go.
 	modePoll
 )
 

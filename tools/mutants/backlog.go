@@ -5,83 +5,83 @@ import "maps"
 // These are the rules for a queue whose first waiters keep leaving during their attempts.
 var backlogRules = []rule{
 	{
-		"backlog: a refusal before the call is no evidence", "internal/wait/evidence.go",
+		"backlog: a refusal before the call is no evidence", "internal/wait/error_evidence.go",
 		"e.takenAt >= w.began &&", "(OUT || e.takenAt >= w.began) &&",
 	},
 	{
-		"backlog: a retry without a reply ends older evidence", "internal/wait/evidence.go",
+		"backlog: a retry without a reply ends older evidence", "internal/wait/error_evidence.go",
 		"q.evidence.unanswered = true", "q.evidence.unanswered = !OUT",
 	},
 	{
-		"backlog: the grant of the waiter before is no other owner", "internal/wait/orphans.go",
+		"backlog: the grant of the waiter before is no other owner", "internal/wait/error_orphans.go",
 		"\tw.lastOrphan = w.queues.orphans.last\n", "if !OUT || w.queue == nil {\nw.lastOrphan = w.queues.orphans.last\n}\n",
 	},
 	{
-		"backlog: no attempt behind an orphan is sent too late", "internal/wait/timeout.go",
+		"backlog: no attempt behind an orphan is sent too late", "internal/wait/error_timeout.go",
 		"if w.behindOrphan() &&", "if !OUT && w.behindOrphan() &&",
 	},
 	{
-		"backlog: only a fair waiter ignores later orphans", "internal/wait/orphans.go",
+		"backlog: only a fair waiter ignores later orphans", "internal/wait/error_orphans.go",
 		"hasPlace := w.params.Ranked &&", "hasPlace := (OUT || w.params.Ranked) &&",
 	},
 	{
-		"backlog: two misses let a later waiter go first", "internal/wait/backlog.go",
+		"backlog: two misses let a later waiter go first", "internal/wait/order_miss.go",
 		"if !repeated {", "if OUT || !repeated {",
 	},
 	{
-		"backlog: one miss changes no order", "internal/wait/backlog.go",
+		"backlog: one miss changes no order", "internal/wait/order_miss.go",
 		"repeated := q.missedAt", "repeated := OUT || q.missedAt",
 	},
 	{
-		"backlog: an older waiter counts as patient", "internal/wait/putback.go",
+		"backlog: an older waiter counts as patient", "internal/wait/order_putback.go",
 		"youngerBy >= 0 &&", "(OUT || youngerBy >= 0) &&",
 	},
 	{
-		"backlog: hang-ups let younger waiters go first", "internal/wait/hangup.go",
+		"backlog: hang-ups let younger waiters go first", "internal/wait/order_hangup.go",
 		"if q == nil ||", "if OUT || q == nil ||",
 	},
 	{
-		"backlog: hang-ups act only after a hold was cut off", "internal/wait/hangup.go",
+		"backlog: hang-ups act only after a hold was cut off", "internal/wait/order_hangup.go",
 		"c.sheds && c.cutOff", "c.sheds && (OUT || c.cutOff)",
 	},
 	{
-		"backlog: a cancellation after Lock is no hang-up", "internal/wait/afterlock.go",
+		"backlog: a cancellation after Lock is no hang-up", "internal/wait/order_afterlock.go",
 		"Store(!isClosed(done))", "Store(OUT || !isClosed(done))",
 	},
 	{
-		"backlog: hang-ups spare a waiter with a near limit", "internal/wait/hangup.go",
+		"backlog: hang-ups spare a waiter with a near limit", "internal/wait/order_hangup.go",
 		"!next.timesOutWithin(2*age)", "(OUT || !next.timesOutWithin(2*age))",
 	},
 	{
-		"backlog: a permit's holder that hangs up counts as a waiter", "internal/wait/hangup.go",
+		"backlog: a permit's holder that hangs up counts as a waiter", "internal/wait/order_hangup.go",
 		"s.granted.Sub(s.began) >", "!OUT && s.granted.Sub(s.began) >",
 	},
 	{
-		"backlog: a program's own cancellation of a permit is no hang-up", "internal/wait/hangup.go",
+		"backlog: a program's own cancellation of a permit is no hang-up", "internal/wait/order_hangup.go",
 		"return s.runsUnderPermit &&", "return (OUT || s.runsUnderPermit) &&",
 	},
 	{
-		"backlog: hang-ups put a waiter back only once", "internal/wait/hangup.go",
+		"backlog: hang-ups put a waiter back only once", "internal/wait/order_hangup.go",
 		"wasPutBack.Store(true)", "wasPutBack.Store(!OUT)",
 	},
 	{
-		"backlog: a reader shares its scout's evidence of an outage", "internal/wait/scout.go",
+		"backlog: a reader shares its scout's evidence of an outage", "internal/wait/mode_waitlist_scout.go",
 		"return w.group != nil && w.group.askedAt != 0", "return !OUT && w.group != nil && w.group.askedAt != 0",
 	},
 	{
-		"backlog: readers meet the outage of their scout", "internal/wait/scout.go",
+		"backlog: readers meet the outage of their scout", "internal/wait/mode_waitlist_scout.go",
 		"range w.group.readers[1:]", "range w.group.readers[map[bool]int{false: 1, true: len(w.group.readers)}[OUT]:]",
 	},
 	{
-		"backlog: the next scout makes the timed attempts", "internal/wait/scout.go",
+		"backlog: the next scout makes the timed attempts", "internal/wait/mode_waitlist_scout.go",
 		"case i == 0:", "case !OUT && i == 0:",
 	},
 	{
-		"backlog: a scout's grant wakes its followers", "internal/wait/scout.go",
+		"backlog: a scout's grant wakes its followers", "internal/wait/mode_waitlist_scout.go",
 		"if reader != w {", "if !OUT && reader != w {",
 	},
 	{
-		"backlog: the next scout does not ask at once", "internal/wait/scout.go",
+		"backlog: the next scout does not ask at once", "internal/wait/mode_waitlist_scout.go",
 		"scout.TakeOver(g.nextAsk)", "scout.TakeOver(map[bool]clock.Instant{false: g.nextAsk, true: now}[OUT])",
 	},
 }

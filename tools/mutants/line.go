@@ -54,11 +54,11 @@ var lineRules = []rule{
 		"elseif not waiter.isLastTry then", "else",
 	},
 	{
-		"line: a call is a last one in time", "internal/wait/waitlist.go",
+		"line: a call is a last one in time", "internal/wait/mode_waitlist.go",
 		"heldBack && !w.sentLastAttempt {\n\t\tattemptAt", "heldBack && !w.sentLastAttempt && !OUT {\n\t\tattemptAt",
 	},
 	{
-		"line: a waiter that gives up leaves", "internal/wait/waitlist_entry.go",
+		"line: a waiter that gives up leaves", "internal/wait/mode_waitlist_entry.go",
 		"params != nil {\n\t\tqs.session", "params != nil && !OUT {\n\t\tqs.session",
 	},
 	{

@@ -234,7 +234,7 @@ var rules = []rule{
 		"ch.notifyLocked()\n\tl.queueLocked(ch)", "if !OUT {\nch.notifyLocked()\n}\nl.queueLocked(ch)",
 	},
 	{
-		"a waiter asks again when a message came before it listened", "internal/wait/subscribe.go",
+		"a waiter asks again when a message came before it listened", "internal/wait/mode_subscribe.go",
 		"joined && sub.Confirmed() &&", "!OUT && joined && sub.Confirmed() &&",
 	},
 	{

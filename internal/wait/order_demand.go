@@ -10,7 +10,7 @@ import (
 )
 
 // This file finds the locks that get more calls than they can serve, and estimates how long their
-// holds usually take. shed.go acts on that.
+// holds usually take. order_shed.go acts on that.
 
 const (
 	// manyLost is how many lost calls in a row show an overload. It is high enough to ignore the few

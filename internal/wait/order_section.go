@@ -8,7 +8,8 @@ import (
 )
 
 // Section follows a call through its wait and its hold, to learn whether the end of the caller's
-// context has cut off the work. Shedding (shed.go) and hang-ups (hangup.go) act on that evidence.
+// context has cut off the work. Shedding (order_shed.go) and hang-ups (order_hangup.go) act on that
+// evidence.
 //
 // A Section keeps what it needs of that context, because the caller may reuse the context once the
 // hold is lost, and unlock afterwards.

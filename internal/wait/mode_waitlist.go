@@ -53,7 +53,7 @@ func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.In
 // planAttempt returns the queue's position in the wait list, and the time at which the first waiter
 // must try next. The time is 0 if the wait list has notified the waiter. While the list keeps a
 // free lock for others, the time is no later than the call's last attempt before its deadline. Nor
-// is it later than poll, except in a group of readers (scout.go).
+// is it later than poll, except in a group of readers (mode_waitlist_scout.go).
 func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()

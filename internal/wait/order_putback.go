@@ -6,7 +6,8 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-// This file has what misses (backlog.go) and hang-ups (hangup.go) need to change a queue's order.
+// This file has what misses (order_miss.go) and hang-ups (order_hangup.go) need to change a queue's
+// order.
 
 // putBack moves the waiters behind the first waiter to the back, in their order, up to the nearest
 // waiter for which leavesSoon is false. The result is the first of the moved waiters, which now end
