@@ -26,9 +26,10 @@ steps() {
   local status=0 units
   echo "[1/3] The library's unit tests, and the tests of waiting, of leases and of lost replies"
   units=$(go list ./... | grep -vE "$no_unit_tests")
-  # The longest package begins first, or it would run alone in the end.
+  # The longest package begins first, or it would run alone in the end. go test runs a package only
+  # once, even if $units names it again.
   # shellcheck disable=SC2086 # one word for each package
-  go_test -short ./test/faults ./test/leases $units || status=1
+  go_test -short ./internal/wait ./test/leases ./test/faults $units || status=1
   echo "[2/3] Every kind of lock, and permits, on a server, on a cluster and with Sentinel"
   go_test ./test/smoke || status=1
   echo "[3/3] Every kind beside Redisson in a JVM, and a failover (Maven downloads Redisson once)"
