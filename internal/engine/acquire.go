@@ -119,7 +119,7 @@ func (a *acquisition) begin() {
 		List:      a.lock.waitList(),
 		Within:    a.params.Within,
 		Continues: a.params.Continues,
-		Ranked:    a.lock.Kind.Queues(),
+		Fair:      a.lock.Kind.Queues(),
 		Holds:     a.lock.Kind.Mode == lease.Exclusive, // time only exclusive holds: readers don't block readers
 		NoLinger:  a.lock.Kind.HasReaders || a.lock.Kind.IsGrouped(),
 	})

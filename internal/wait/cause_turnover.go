@@ -92,10 +92,10 @@ func (w *Waiter[C]) watchLock(o *Outcome) {
 	w.watched.takenAt = now
 	w.watched.roundTrip = w.roundTrip
 	switch {
-	case w.params.Ranked && w.params.Wait > 0:
+	case w.params.Fair && w.params.Wait > 0:
 		// The TTL can be that of the fair queue's first entry, which moves by whole wait limits.
 		w.watched.readExpiry(o, now, w.params.Wait/2)
-	case w.params.Ranked || w.mode == modePoll:
+	case w.params.Fair || w.mode == modePoll:
 		w.watched.readExpiry(o, now, clock.Forever)
 	}
 }

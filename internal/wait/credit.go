@@ -18,12 +18,12 @@ import (
 // Throttled. A new waiter of a fair lock is also throttled while an earlier new waiter has yet to
 // send, so that the two keep their order.
 func (w *Waiter[C]) takeCreditLocked() (refusal Outcome, admitted bool) {
-	mustWait := w.needsRank() && w.behindArrivalLocked()
+	mustWait := w.needsFairPlace() && w.behindArrivalLocked()
 	if !mustWait {
 		admitted = w.session.TakeCredit(&w.credit, w.params.Key.Name)
 	}
 	if !admitted {
-		if w.needsRank() {
+		if w.needsFairPlace() {
 			w.joinArrivalsLocked()
 		}
 		return Outcome{Result: Throttled}, false

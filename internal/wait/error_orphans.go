@@ -68,7 +68,7 @@ func (qs *Queues[C]) HasOrphanLocked(name string) bool { return len(qs.orphans.b
 // because each of them can block the call.
 func (w *Waiter[C]) checkOrphansLocked() {
 	// A fair waiter has its place after its first refusal, so no later call can get ahead of it.
-	if hasPlace := w.params.Ranked && w.refused; !hasPlace {
+	if hasPlace := w.params.Fair && w.refused; !hasPlace {
 		w.lastOrphan = w.queues.orphans.last
 	}
 	older := w.olderOrphansLocked()

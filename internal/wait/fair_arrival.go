@@ -8,12 +8,12 @@ import (
 )
 
 // Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
-// rank (its position) in the fair queue in Redis. When too many requests are in flight, attempts
-// are throttled: they wait for a credit, and could then be sent out of order. So once a first
-// attempt is throttled, the lock's new waiters take their credits in order of arrival. None waits
-// for the reply to another, or a lock with several calls in each round trip would never catch up.
+// place in the fair queue in Redis. When too many requests are in flight, attempts are throttled:
+// they wait for a credit, and could then be sent out of order. So once a first attempt is
+// throttled, the lock's new waiters take their credits in order of arrival. None waits for the
+// reply to another, or a lock with several calls in each round trip would never catch up.
 
-// arrivals lists, for each fair lock, the throttled waiters that have no rank in Redis yet, in
+// arrivals lists, for each fair lock, the throttled waiters that have no place in Redis yet, in
 // order of arrival. The client's mutex guards it.
 type arrivals map[Key]*list.List
 
@@ -27,10 +27,10 @@ type arrival struct {
 // next waiter allows for that only if it came two head starts later, so that the list catches up.
 const headStart = time.Millisecond
 
-// needsRank reports whether the waiter's next attempt fixes its rank in a fair queue in Redis.
-func (w *Waiter[C]) needsRank() bool { return w.params.Ranked && w.params.Wait != 0 && !w.refused }
+// needsFairPlace reports whether the waiter's next attempt fixes its place in a fair queue.
+func (w *Waiter[C]) needsFairPlace() bool { return w.params.Fair && w.params.Wait != 0 && !w.refused }
 
-// behindArrivalLocked reports whether an earlier waiter of the same lock has no rank in Redis yet.
+// behindArrivalLocked reports whether an earlier waiter of the same lock has no place in Redis yet.
 func (w *Waiter[C]) behindArrivalLocked() bool {
 	earlier := w.queues.arrivals[w.lockKey()]
 	return earlier != nil && earlier.Front() != w.arrival

@@ -75,7 +75,7 @@ func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscripti
 // user whose ACL has no channels polls, because a refused subscription is never confirmed. At a
 // fair lock the call fails: all other services would have to wait for its polls.
 func (w *Waiter[C]) pollsAfter(err error) bool {
-	return !w.params.Ranked && reply.Of(err).Kind == reply.Forbidden
+	return !w.params.Fair && reply.Of(err).Kind == reply.Forbidden
 }
 
 // nextFallbackPoll returns the time at which the waiter tries again if no message arrives.

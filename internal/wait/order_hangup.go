@@ -116,7 +116,7 @@ func (s *Section) actOnHangUpLocked(c *crowd) {
 // the age of the call that has hung up. leaver is the start of that call.
 func (qs *Queues[C]) putBackAfterHangUpLocked(key Key, leaver clock.Instant) {
 	q := qs.byKey[key]
-	if q == nil || q.first.params.Ranked {
+	if q == nil || q.first.params.Fair {
 		return
 	}
 	age := qs.session.Now().Sub(leaver)

@@ -58,7 +58,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 	if d.sheds {
 		// A grant takes a round trip after the release, and the waiter's leaving takes as long.
 		spare := left - d.timeForWork() - 2*max(w.roundTrip, w.queues.roundTrip)
-		if w.params.Ranked {
+		if w.params.Fair {
 			spare -= DeparturePause
 		}
 		if spare > 0 {

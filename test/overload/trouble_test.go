@@ -217,7 +217,7 @@ func TestNewWaitersKeepTheirOrderAtAFullWindow(t *testing.T) {
 
 // A call that has used most of its time lets newer calls pass at the window. A newer waiter of the
 // same fair lock must not use that to get ahead in the fair queue.
-func TestLateFairWaiterKeepsItsRank(t *testing.T) {
+func TestLateFairWaiterKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	virtual(t, "fair", func(t *testing.T) {
 		s := single(t).open(1)

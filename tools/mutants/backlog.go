@@ -22,7 +22,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: only a fair waiter ignores later orphans", "internal/wait/error_orphans.go",
-		"hasPlace := w.params.Ranked &&", "hasPlace := (OUT || w.params.Ranked) &&",
+		"hasPlace := w.params.Fair &&", "hasPlace := (OUT || w.params.Fair) &&",
 	},
 	{
 		"backlog: two misses let a later waiter go first", "internal/wait/order_miss.go",
