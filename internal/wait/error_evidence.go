@@ -133,7 +133,7 @@ func (w *Waiter[C]) recordFailureLocked(err error, cutShort bool) {
 func (w *Waiter[C]) recordRefusalLocked(sent clock.Instant) {
 	now := w.session.Now()
 	w.roundTrip = now.Sub(sent)
-	w.wokenForLastLook = false
+	w.wokenForDeadlinePoll = false
 	if e := &w.queue.evidence; !w.behindOrphan() {
 		e.setTaken(now)
 	} else if !e.taken() {

@@ -42,7 +42,7 @@ func (w *Waiter[C]) awaitMessage(sub *topology.Subscription, until clock.Instant
 // nil subscription means that the waiter must not sleep: it stops if err is set, and otherwise
 // tries again immediately.
 func (w *Waiter[C]) prepareToReceive(refusal *Outcome) (sub *topology.Subscription, until clock.Instant, err error) {
-	w.planLastLook()
+	w.planDeadlinePoll()
 	if old := w.subscription(); old != nil && old.SentElsewhere() {
 		// Leave w.awake out, so that a wake-up cannot cut this delay short. It interrupts the next
 		// sleep instead.

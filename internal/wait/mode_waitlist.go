@@ -210,7 +210,7 @@ func (w *Waiter[C]) recordListReply(o Outcome) {
 // RecordGrantLocked records that Redis has granted an attempt. It sends no request, because the
 // script that granted the lock has also removed the queue's entry from the wait list.
 func (w *Waiter[C]) RecordGrantLocked() {
-	w.shareLastLookLocked()
+	w.shareDeadlinePollLocked()
 	w.dissolveReadersLocked()
 	if q := w.queue; w.listed && q != nil && q.place != nil {
 		q.place.update(q.place.Granted)

@@ -13,7 +13,8 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
-// lastWait is too short for a poll or a last look, so only the leaving can find the lock free.
+// lastWait is too short for a fallback or deadline poll, so only the leaving can find the lock
+// free.
 const lastWait = 400 * time.Millisecond
 
 // missesItsTurn returns a fair waiter for which the lock is free, but that has got no message.

@@ -55,7 +55,7 @@ func TestWaitDoesNotEndOnOldNews(t *testing.T) {
 	}
 }
 
-func TestCrowdThatGivesUpTakesOneLastLook(t *testing.T) {
+func TestCrowdThatGivesUpMakesOneDeadlinePoll(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"plain", "read"} {
 		virtual(t, kind, func(t *testing.T) {
