@@ -84,7 +84,7 @@ type LineTerms struct {
 	Ago     time.Duration // if Released is set: how long ago the release message arrived
 
 	Guest     bool // the waiter lets earlier waiters go first, but is not stored in the list
-	Last      bool // this is the last attempt before the wait times out, so it may overtake unlisted clients
+	Last      bool // an overtaking attempt: the wait is about to time out, so it may pass unlisted clients
 	Released  bool // the waiter has received a release message since its last attempt
 	AfterTurn bool // the waiter's client has just released the lock
 	Counts    bool // another client received this client's release message, so the script must count unlisted clients

@@ -191,11 +191,11 @@ func TestFirstWaitForASemaphoreThatWasNeverSetIsLogged(t *testing.T) {
 }
 
 // A waiter of an older release has reserved the free permits.
-func TestSingleAndLastAttemptsTakeReservedPermits(t *testing.T) {
+func TestSingleAndOvertakingAttemptsTakeReservedPermits(t *testing.T) {
 	eachKind(t, func(r *fixture.Fixture, of func(*redlatch.Client) section) {
 		plain(r, 2)
 		waits := []time.Duration{0}
-		// The attempt before the deadline is timed by the first round trip. It counts as the last
+		// The attempt before the deadline is timed by the first round trip. It counts as an overtaking
 		// attempt only if later round trips are at least half as long, which a real clock can't promise.
 		if redistest.OnVirtualClock() {
 			waits = append(waits, time.Second)
@@ -242,7 +242,7 @@ func TestWaiterForTooManyStopsNobodyForLong(t *testing.T) {
 		greedy := fixture.Go(r, func() error { return other.Acquire(ctx, 100) })
 		awaitWaiters(r, r.Other, 1)
 		require.NoError(r, own.TryAcquire(r.Context(), 1), "a single attempt leaves nothing")
-		require.NoError(r, own.Acquire(r.Context(), 1, redlatch.WithWait(100*ms)), "a wait gets a last attempt")
+		require.NoError(r, own.Acquire(r.Context(), 1, redlatch.WithWait(100*ms)), "a wait gets an overtaking attempt")
 		for _, c := range []struct{ after, atMost time.Duration }{{0, 2 * time.Second}, {10 * time.Minute, ms}} {
 			time.Sleep(c.after)
 			call := startAcquire(r, own, 1, redlatch.WithWait(time.Minute))
@@ -300,7 +300,7 @@ func TestManyCallersShareRoundTrips(t *testing.T) {
 	})
 }
 
-func TestWaiterBehindAnotherGetsALastAttemptToo(t *testing.T) {
+func TestWaiterBehindAnotherGetsAnOvertakingAttemptToo(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, other := plain(r, 5)
 		startAcquire(r, other, 100)

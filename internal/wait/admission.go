@@ -43,7 +43,7 @@ func (w *Waiter[C]) mayTryLocked(priority Priority) bool {
 	return w.queue.first == w ||
 		priority == Invited ||
 		(priority == TryFirst && !w.refused) ||
-		w.lastAttemptDueLocked()
+		w.overtakingDueLocked()
 }
 
 // tooEarlyLocked reports whether the queue must still wait for a holder in this client to hand off
@@ -80,7 +80,7 @@ func (w *Waiter[C]) awaitFront() error {
 		}
 		w.session.ReturnUnused(&w.credit)
 		var err error
-		if left := w.timeUntilLastAttempt(); left > 0 {
+		if left := w.timeUntilOvertaking(); left > 0 {
 			err = w.Sleep(left)
 		} else {
 			err = w.block(nil, nil, w.awake)

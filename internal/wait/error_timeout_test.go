@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// The wait limit ends before Redis has refused the call, so the call wants one last attempt. The
+// The wait limit ends before Redis has refused the call, so the call wants one more attempt. The
 // orphan (an earlier attempt whose caller has left) has been released by then.
 func TestAttemptAfterTheLimitIsSkippedOnlyIfTooLateBehindAnOrphan(t *testing.T) {
 	t.Parallel()

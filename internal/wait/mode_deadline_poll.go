@@ -59,8 +59,8 @@ func (w *Waiter[C]) wakeForDeadlinePoll() {
 	w.wakeLocked()
 }
 
-// shareDeadlinePollLocked runs after a grant. If the attempt was a deadline poll, this waiter
-// has probably missed a release message, and so have the lock's other waiters. It wakes them all,
+// shareDeadlinePollLocked runs after a grant. If the attempt was a deadline poll, this waiter has
+// probably missed a release message, and so have the lock's other waiters. It wakes them all,
 // because readers among them may be able to take the lock immediately.
 func (w *Waiter[C]) shareDeadlinePollLocked() {
 	if w.wokenForDeadlinePoll {

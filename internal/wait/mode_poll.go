@@ -34,8 +34,8 @@ const (
 func (w *Waiter[C]) awaitPoll(heldBack time.Duration) error {
 	if heldBack > 0 {
 		w.session.Mu.Lock()
-		if !w.sentLastAttempt { // Wake up in time for the last attempt before the call's deadline.
-			heldBack = min(heldBack, w.lastAttemptAtLocked().Sub(w.session.Now()))
+		if !w.sentOvertaking { // Wake up in time for the overtaking attempt.
+			heldBack = min(heldBack, w.overtakingAtLocked().Sub(w.session.Now()))
 		}
 		w.session.Mu.Unlock()
 		// Poll again within waitlist.Grace, because no message will tell this waiter that the

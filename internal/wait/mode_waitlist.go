@@ -52,8 +52,8 @@ func (w *Waiter[C]) awaitNotification(sub *topology.Subscription, until clock.In
 
 // planAttempt returns the queue's position in the wait list, and the time at which the first waiter
 // must try next. The time is 0 if the wait list has notified the waiter. While the list keeps a
-// free lock for others, the time is no later than the call's last attempt before its deadline. Nor
-// is it later than poll, except in a group of readers (mode_waitlist_scout.go).
+// free lock for others, the time is no later than the call's overtaking attempt. Nor is it later
+// than poll, except in a group of readers (mode_waitlist_scout.go).
 func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.Instant) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
@@ -67,8 +67,8 @@ func (w *Waiter[C]) planAttempt(poll clock.Instant) (p *place, attemptAt clock.I
 		attemptAt = min(attemptAt, poll)
 	}
 	w.setHeldBackLocked(heldBack)
-	if heldBack && !w.sentLastAttempt {
-		attemptAt = min(attemptAt, w.lastAttemptAtLocked())
+	if heldBack && !w.sentOvertaking {
+		attemptAt = min(attemptAt, w.overtakingAtLocked())
 	}
 	return p, attemptAt
 }
@@ -113,14 +113,14 @@ func (w *Waiter[C]) ListParamsLocked(now clock.Instant) (params lua.LineTerms) {
 	// Only the first waiter uses the queue's entry. Any other waiter is a guest: it lets the list's
 	// entries go first, but takes no entry.
 	params.Guest = w.queue == nil || w.queue.first != w
-	params.Last = now >= w.lastAttemptAtLocked()
+	params.Last = now >= w.overtakingAtLocked()
 	params.Age = now.Sub(w.began)
 	params.Trip = w.queues.roundTrip
 	if w.mode == modePoll {
 		w.addPollParamsLocked(now, &params)
 	}
 	w.listed = !params.Guest
-	w.sentLastAttempt = params.Last
+	w.sentOvertaking = params.Last
 	if w.listed {
 		w.addEntryParamsLocked(now, &params)
 	}

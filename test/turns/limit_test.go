@@ -51,7 +51,7 @@ func TestOnlyCallsThatWaitStandBack(t *testing.T) {
 	})
 }
 
-func TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt(t *testing.T) {
+func TestWaitThatEndsWhileItsClientStandsBackGetsAnOvertakingAttempt(t *testing.T) {
 	t.Parallel()
 	standingBack(t, func(t *testing.T, lock *rlock.Lock) {
 		require.Equal(t, far, took(t, func() (*redlatch.Hold, error) { return lock.Lock(t.Context(), redlatch.WithWait(ms)) }))
@@ -71,7 +71,7 @@ func TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt(t *testing.T) {
 	})
 }
 
-func TestLastAttemptOfAFarClient(t *testing.T) {
+func TestOvertakingAttemptOfAFarClient(t *testing.T) {
 	for _, listener := range []bool{false, true} {
 		t.Run(strconv.FormatBool(listener), func(t *testing.T) {
 			virtual(t, func(t *testing.T, n *network) {

@@ -50,12 +50,12 @@ var lineRules = []rule{
 		"elseif waiter.atPlainSemaphore then", "elseif false then",
 	},
 	{
-		"line: a last attempt passes the others", "lua/waitlist/fragments/order.lua",
+		"line: an overtaking attempt passes the others", "lua/waitlist/fragments/order.lua",
 		"elseif not waiter.isLastTry then", "else",
 	},
 	{
-		"line: a call is a last one in time", "internal/wait/mode_waitlist.go",
-		"heldBack && !w.sentLastAttempt {\n\t\tattemptAt", "heldBack && !w.sentLastAttempt && !OUT {\n\t\tattemptAt",
+		"line: a waiter wakes for its overtaking attempt", "internal/wait/mode_waitlist.go",
+		"heldBack && !w.sentOvertaking {\n\t\tattemptAt", "heldBack && !w.sentOvertaking && !OUT {\n\t\tattemptAt",
 	},
 	{
 		"line: a waiter that gives up leaves", "internal/wait/mode_waitlist_entry.go",
@@ -123,8 +123,8 @@ var lineGuards = map[string]struct{ folder, test string }{
 	"line: the end of a round lets pass who waits":         {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
 	"line: rounds double":                                  {"test/turns", "TestReadInsideOfAReadStandsBackForABoundedTime"},
 	"line: on a bare counter nobody is held back for long": {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
-	"line: a last attempt passes the others":               {"test/turns", "TestWaitThatEndsWhileItsClientStandsBackGetsALastAttempt"},
-	"line: a call is a last one in time":                   {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
+	"line: an overtaking attempt passes the others":        {"test/turns", "TestWaitThatEndsWhileItsClientStandsBackGetsAnOvertakingAttempt"},
+	"line: a waiter wakes for its overtaking attempt":      {"test/turns", "TestWaiterForMoreThanThereIsFailsNoCallAndDelaysNoneForLong"},
 	"line: a waiter that gives up leaves":                  {"test/turns", "TestWaiterThatGivesUpLeavesTheLine"},
 	"line: a waiter whose entry is lost enters again":      {"test/turns", "TestLossOfTheLineCostsOnlyOrder"},
 	"line: only the first asks after a release":            {"test/turns", "TestManyServicesInALoopAreServedInOrderForFewScripts"},
