@@ -62,8 +62,7 @@ func (w *Waiter[C]) Conclude(err error, outage bool) Blame {
 	defer w.session.Mu.Unlock()
 	now := w.session.Now()
 	waited := now.Sub(w.blockedAt)
-	isLatch := w.mode == modeSubscribe && !w.params.Fair
-	if err == nil && !isLatch {
+	if err == nil && !w.params.Latch {
 		d.countGrant(now)
 	}
 	switch {
