@@ -1,6 +1,7 @@
-// Mutants shows which tests notice that a safety rule is missing. It builds the simulation and the
-// validity test with all rules of rules.go, each of which can be taken out when the program starts,
-// and runs them without one rule at a time:
+// Mutants shows which tests notice that a safety rule is missing. It builds the tests with all
+// rules of rules.go, each of which can be taken out when the program starts, and runs them without
+// one rule at a time. A rule's guard runs first, and then the simulation, the lease test and the
+// validity test, until a test fails:
 //
 //	mutants [-schedules N] [-partitions N] [-sequences N] [-rule TEXT]
 //	mutants -check
@@ -34,12 +35,12 @@ import (
 func main() {
 	schedules := flag.Int("schedules", 2000, "how many schedules of the simulation to run at most")
 	partitions := flag.Int("partitions", 100, "how many random partitions to run at most; each takes as long as 20 schedules")
-	sequences := flag.Int("sequences", 300, "how many sequences of the validity test to run at most, if the simulation finds nothing")
+	sequences := flag.Int("sequences", 300, "how many sequences of the validity test to run at most, if the simulation and the lease test find nothing")
 	only := flag.String("rule", "", "take out only the rules whose names contain this; | stands between several texts")
 	checkOnly := flag.Bool("check", false, "only check that each rule fits to the code")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	err := run(ctx, *schedules, *partitions, *sequences, *only, *checkOnly)
+	err := run(ctx, sizes{*schedules, *partitions, *sequences}, *only, *checkOnly)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
@@ -47,7 +48,7 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, schedules, partitions, sequences int, only string, checkOnly bool) error {
+func run(ctx context.Context, most sizes, only string, checkOnly bool) error {
 	root, err := filepath.Abs("..")
 	if err != nil {
 		return fmt.Errorf("find the root of the repository: %w", err)
@@ -60,35 +61,15 @@ func run(ctx context.Context, schedules, partitions, sequences int, only string,
 	if err != nil {
 		return err
 	}
-	simulated, err := mutants.with(filepath.Join(root, ".build", "std", "overlay.json"))
-	if err != nil {
-		return err
-	}
-	simulation := &finder{
-		name: "schedule", test: "SchedulesBreakNoPromise", found: regexp.MustCompile(`after (\d+) schedules`),
-		settings: []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(schedules)}, patience: searchPatience,
-	}
-	validity := &finder{
-		name: "validity sequence", test: "HoldsAreValidOnlyWhileTheServerProtectsThem", found: regexp.MustCompile(`sequence (\d+),`),
-		settings: []string{"REDLATCH_VALIDITY_SEQUENCES=" + strconv.Itoa(sequences)}, patience: searchPatience,
-	}
-	if err := errors.Join(simulation.build(ctx, root, "test/sim", simulated, folder), validity.build(ctx, root, "test/validity", mutants, folder)); err != nil {
+	searches := newSearches(most)
+	if err := buildSearches(ctx, root, folder, mutants, searches); err != nil {
 		return err
 	}
 	finders, err := buildGuards(ctx, root, folder, mutants, only)
 	if err != nil {
 		return err
 	}
-	known, drawn := *simulation, *simulation
-	known.name, known.test, known.found = "partition", "KnownPartitions", regexp.MustCompile(`--- FAIL: \w+/(\w+)`)
-	drawn.name, drawn.test = "partition", "TestPartitions"
-	drawn.settings = []string{"REDLATCH_SEED=1", "REDLATCH_SCHEDULES=" + strconv.Itoa(partitions)}
-	for i := range finders { // after the guards, which take much less time
-		if i == 0 || strings.HasPrefix(rules[i-1].name, ofReplicas) {
-			finders[i] = append(finders[i], &known, &drawn)
-		}
-		finders[i] = append(finders[i], simulation, validity)
-	}
+	addSearches(finders, searches)
 	if err := baseline(ctx, finders[0]); err != nil {
 		return err
 	}

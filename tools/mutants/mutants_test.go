@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,6 +27,28 @@ func TestGuardWhoseTestIsGoneIsAnError(t *testing.T) {
 	for _, g := range guards {
 		if err == nil || !strings.Contains(err.Error(), g.test) {
 			t.Errorf("%s is not missed: %v", g.test, err)
+		}
+	}
+}
+
+func TestEachRuleFallsBackOnTheSimulationTheLeaseTestAndTheValidityTest(t *testing.T) {
+	searches := newSearches(sizes{})
+	for _, s := range searches {
+		s.folder = s.tested // as a build would, below the root
+	}
+	finders := make([][]*finder, len(rules)+1)
+	addSearches(finders, searches)
+	for i, ofRule := range finders {
+		want := []string{"test/sim", "test/leases", "test/validity"}
+		if i == 0 || strings.HasPrefix(rules[i-1].name, ofReplicas) {
+			want = append([]string{"test/sim", "test/sim"}, want...) // the known and the drawn partitions
+		}
+		var got []string
+		for _, f := range ofRule {
+			got = append(got, f.folder)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("rule %d falls back on %v, want %v", i, got, want)
 		}
 	}
 }
