@@ -15,12 +15,13 @@ import (
 
 // check returns an error for each rule that does not fit to the code any more: its text is not
 // there once, the code does not compile with its change, or the test that guards it is gone.
+// It also returns an error for each search whose test is gone.
 func check(ctx context.Context, root, folder string) error {
 	mutants, err := writeMutants(root, folder)
 	if err == nil {
 		err = compile(ctx, root, folder, mutants)
 	}
-	return errors.Join(err, checkGuards(root))
+	return errors.Join(err, checkGuards(root), checkSearches(root))
 }
 
 // compile compiles the packages that the overlay changes.
@@ -54,17 +55,29 @@ func checkGuards(root string) error {
 		if !slices.ContainsFunc(rules, func(r rule) bool { return r.name == name }) {
 			faults = append(faults, fmt.Errorf("%s guards %q, which is no rule", g.test, name))
 		}
-		if !hasTest(filepath.Join(root, g.folder), g.test) {
+		if !hasTest(filepath.Join(root, g.folder), g.test+"(") {
 			faults = append(faults, fmt.Errorf("rule %q: %s has no %s", name, g.folder, g.test))
 		}
 	}
 	return errors.Join(faults...)
 }
 
-func hasTest(folder, test string) bool {
+// checkSearches does the same for the searches, which run each test that begins with their name.
+func checkSearches(root string) error {
+	var faults []error
+	for _, s := range newSearches(sizes{}) {
+		if !hasTest(filepath.Join(root, s.tested), s.test) {
+			faults = append(faults, fmt.Errorf("search %q: %s has no %s", s.name, s.tested, s.test))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+// hasTest reports whether the declaration of a function in the folder begins with prefix.
+func hasTest(folder, prefix string) bool {
 	entries, _ := os.ReadDir(folder) // a folder that is gone has no test
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		text, err := os.ReadFile(filepath.Join(folder, e.Name()))
-		return err == nil && strings.Contains(string(text), "\nfunc "+test+"(")
+		return err == nil && strings.Contains(string(text), "\nfunc "+prefix)
 	})
 }

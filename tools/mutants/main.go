@@ -7,8 +7,8 @@
 //	mutants -check
 //
 // It runs in the folder tools, as make mutants has it, and prints a table in Markdown. It exits
-// with 1 when a rule does not fit to the code any more, when a fault is found with all rules, and
-// when none is found without one.
+// with 1 when -rule names no rule, when a rule does not fit to the code any more, when a fault is
+// found with all rules, and when none is found without one.
 // With -check it runs no test, and only says which rules do not fit to the code.
 package main
 
@@ -57,6 +57,9 @@ func run(ctx context.Context, most sizes, only string, checkOnly bool) error {
 	if checkOnly {
 		return check(ctx, root, folder)
 	}
+	if err := checkChoice(only); err != nil {
+		return err
+	}
 	mutants, err := writeMutants(root, folder)
 	if err != nil {
 		return err
@@ -78,6 +81,16 @@ func run(ctx context.Context, most sizes, only string, checkOnly bool) error {
 
 func (r rule) chosenBy(only string) bool {
 	return slices.ContainsFunc(strings.Split(only, "|"), func(text string) bool { return strings.Contains(r.name, text) })
+}
+
+// checkChoice refuses a text of -rule that no name contains. The run would pass without its rule.
+func checkChoice(only string) error {
+	for text := range strings.SplitSeq(only, "|") {
+		if !slices.ContainsFunc(rules, func(r rule) bool { return r.chosenBy(text) }) {
+			return fmt.Errorf("-rule: no rule has %q in its name", text)
+		}
+	}
+	return nil
 }
 
 // buildGuards returns the guard of each rule by its number, and all of them for rule 0.

@@ -31,6 +31,28 @@ func TestGuardWhoseTestIsGoneIsAnError(t *testing.T) {
 	}
 }
 
+func TestSearchWhoseTestIsGoneIsAnError(t *testing.T) {
+	err := check(t.Context(), t.TempDir(), t.TempDir())
+	for _, s := range newSearches(sizes{}) {
+		if err == nil || !strings.Contains(err.Error(), s.tested+" has no "+s.test) {
+			t.Errorf("%s is not missed", s.test)
+		}
+	}
+}
+
+func TestChoiceOfAnUnknownRuleIsAnError(t *testing.T) {
+	for _, only := range []string{"", rules[0].name, "latch|hang-up"} {
+		if err := checkChoice(only); err != nil {
+			t.Errorf("-rule %q: %v", only, err)
+		}
+	}
+	for _, only := range []string{"no such rule", "latch|no such rule"} {
+		if err := run(t.Context(), sizes{}, only, false); err == nil || !strings.Contains(err.Error(), `"no such rule"`) {
+			t.Errorf("-rule %q: got %v, want the unknown text", only, err)
+		}
+	}
+}
+
 func TestEachRuleFallsBackOnTheSimulationTheLeaseTestAndTheValidityTest(t *testing.T) {
 	searches := newSearches(sizes{})
 	for _, s := range searches {
