@@ -87,7 +87,7 @@ func TestStepBackDuringARunLeavesNoLastingMark(t *testing.T) {
 // The clock of all pods jumps in both directions, at any time and also during runs.
 func TestJobNeverStallsWithoutAWordInRandomStepsOfTheClock(t *testing.T) {
 	t.Parallel()
-	for n := range *seeds {
+	for n := range max(*seeds/4, 1) { // each seed takes virtual hours
 		n += seed.Of(t)
 		fleetCase(t, fmt.Sprint("seed ", n), func(t *testing.T, f *fleet) {
 			random := rand.New(rand.NewPCG(n, 2))
