@@ -27,11 +27,11 @@ func TestJobGoesOnEachTimeThatTheClockIsSetBackByHours(t *testing.T) {
 			f.stepClock(3 * step) // the host boots with a wrong clock
 			f.start(1)
 			var want []string
-			for i := range time.Duration(4) {
-				at(i*interval + 2*time.Minute)
-				want = append(want, firstDue.Add(i*interval+(3-i)*step).Format("15:04"))
+			for i := range 4 {
+				at(time.Duration(i)*interval + 2*time.Minute)
+				want = append(want, f.now().Add(-2*time.Minute).UTC().Format("15:04"))
 				require.Equal(t, want, f.dueTimes())
-				require.Equal(t, int(i), f.log.Count(setBackWarning), "%s", &f.log)
+				require.Equal(t, i, f.log.Count(setBackWarning), "%s", &f.log)
 				f.stepClock(-step)
 			}
 		})
@@ -89,7 +89,7 @@ func TestJobNeverStallsWithoutAWordInRandomStepsOfTheClock(t *testing.T) {
 	t.Parallel()
 	for n := range max(*seeds/4, 1) { // each seed takes virtual hours
 		n += seed.Of(t)
-		fleetCase(t, fmt.Sprint("seed ", n), func(t *testing.T, f *fleet) {
+		fleetCase(t, fmt.Sprint("seed ", n), func(_ *testing.T, f *fleet) {
 			random := rand.New(rand.NewPCG(n, 2))
 			draw := func(limit time.Duration) time.Duration { return time.Duration(random.Int64N(int64(limit))) }
 			f.work = takes(draw(2 * time.Minute))

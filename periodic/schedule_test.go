@@ -1,7 +1,6 @@
 package periodic_test
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -198,11 +197,11 @@ func TestJobOutlastsAParsersSlipWhenClocksChange(t *testing.T) {
 // A parser can give two answers for the day on which clocks change.
 func TestScheduleIsRefusedOnlyIfTwoDueTimesInARowAreWrong(t *testing.T) {
 	t.Parallel()
-	for wrong, refused := range map[time.Duration]bool{1: false, 2: true} {
-		fleetCase(t, fmt.Sprint(int(wrong)), func(t *testing.T, f *fleet) {
+	for wrong, refused := range map[time.Duration]bool{interval: false, 2 * interval: true} {
+		fleetCase(t, "wrong for "+wrong.String(), func(t *testing.T, f *fleet) {
 			f.schedule = scheduleFunc(func(t time.Time) time.Time {
 				next := periodic.Every(interval).Next(t)
-				if next.Sub(t) == 1 && next.Before(firstDue.Add(wrong*interval)) {
+				if next.Sub(t) == 1 && next.Before(firstDue.Add(wrong)) {
 					return next.Add(time.Hour)
 				}
 				return next
