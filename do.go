@@ -25,7 +25,8 @@ import (
 //     zero or released Hold without an error gives ErrNotStarted too.
 //   - ErrLost: fn has run, and the lock was lost or the client closed before fn returned. A
 //     release that finds the lock gone gives ErrLost too, since nobody can tell when it was lost.
-//     If fn has returned ctx.Err(), the text is one line that begins with the loss.
+//     If fn has returned ctx.Err(), the text is one line that begins with the loss. After a close,
+//     the error also matches ErrClosed, so test for ErrLost first.
 //
 // A release that fails is no error of Run. The log and the observers get the failure, and the
 // client finishes the release in the background. Run waits for a silent server for one

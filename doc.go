@@ -31,9 +31,10 @@
 // [WithWait] with 0. Package periodic runs a cron job once for each due time, and package flight
 // builds a missing cache entry once. The manual has programs for these and other [everyday tasks].
 //
-// To stop a service, call [Client.Drain], which lets running work finish. Call [Client.Shutdown]
-// instead if that work must take no further locks. Always call [Client.Close] last, because Close
-// waits for the remaining clean-up. On its own, Close cancels all holds at once.
+// To stop a service, call [Client.Drain], which lets running work finish. So give the work no
+// signal's context, or the signal cancels it first. Call [Client.Shutdown] instead if that work
+// must take no further locks. Always call [Client.Close] last, because Close waits for the
+// remaining clean-up. On its own, Close cancels all holds at once.
 //
 // # What is guaranteed
 //
