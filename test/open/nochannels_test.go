@@ -195,4 +195,5 @@ func TestLogNamesTheMissingChannelsOnceForManyCalls(t *testing.T) {
 		require.Contains(t, warning, "&redisson_* +publish +subscribe")
 	}
 	require.Equal(t, 2, log.Count("waiters in Java get no message"))
+	require.Equal(t, 2, log.Count("this user's waiters poll, other users' waiters in Go wake seconds late"))
 }

@@ -114,7 +114,7 @@ func tryLock(ctx context.Context, kind string, first, second redlatch.Locker) (F
 		waitErr := <-done
 		_ = passed.Unlock(ctx) // a waiter that polls has got the lock
 		if errors.Is(err, fault.ErrUnpublished) {
-			return Finding{Level: Fault, Text: fmt.Sprintf("A %s lock wakes nobody, so this user's waiters poll, and other services get no message: %v", kind, err)}, err
+			return Finding{Level: Fault, Text: fmt.Sprintf("A %s lock wakes nobody, so waiters in Go poll, and those in Java get no message: %v", kind, err)}, err
 		}
 		return failed(errors.Join(err, waitErr))
 	}
