@@ -73,6 +73,7 @@ func TestFilesPasswordWinsOverTheVariableOnlyForTheFilesUser(t *testing.T) {
 	require.Empty(t, stderr, "the variable has the password of this user")
 	t.Setenv(cli.EnvConfig, file)
 	exits(t, 0, "ls", "--username", "ops")
+	exits(t, 0, "ls", "--config", replicatedFile(t, withOps(t), "app:other"), "--username", "ops")
 	_, stderr = exits(t, cli.ExitFailed, "inspect", "--config", file, "--username", "default", "job")
 	require.Empty(t, stderr, "the file's password is that of this user")
 	_, stderr = exits(t, cli.ExitFailed, "inspect", "--config", write(t, "redisson.yaml", address+"username: ops"), "job")

@@ -36,7 +36,7 @@ func (c *Flags) logIn(cfg config.Config, warned []config.Warning) (config.Config
 	if err != nil {
 		return config.Config{}, err
 	}
-	otherUser := c.username != "" && c.username != cmp.Or(cfg.Username, defaultUser)
+	otherUser := c.replacesUser(cfg.Username)
 	if password != "" && (c.passwordFile != "" || cfg.Password == "" || otherUser) {
 		if otherUser && cfg.Servers.Mode() == config.ModeSentinel { // the sentinels keep Java's password
 			cfg.SentinelPassword = cmp.Or(cfg.SentinelPassword, cfg.Password)
@@ -56,6 +56,11 @@ func (c *Flags) logIn(cfg config.Config, warned []config.Warning) (config.Config
 
 // defaultUser is the user of a connection without a log-in. That user may have no password.
 const defaultUser = "default"
+
+// replacesUser reports whether --username names another user than a log-in of the file.
+func (c *Flags) replacesUser(user string) bool {
+	return c.username != "" && c.username != cmp.Or(user, defaultUser)
+}
 
 // withoutLogIn returns the servers of a file without the log-in of their addresses, which would
 // contradict the flags. Nothing is lost: the fields of a file's Config have that log-in too.
@@ -90,7 +95,10 @@ func (c *Flags) overrideCredentials(cfg *config.Config) {
 		if server.Sentinel {
 			return own, err
 		}
-		own.Username = cmp.Or(c.username, own.Username)
+		if c.replacesUser(own.Username) {
+			own.Username = c.username
+			own.Password = cmp.Or(os.Getenv(cli.EnvPassword), own.Password)
+		}
 		if c.passwordFile != "" {
 			own.Password = c.Reload(first).Password // the client itself reloads only without Credentials
 		}
