@@ -12,8 +12,8 @@
 //
 // [redlatch.Run] waits for its side of the lock, renews it during the work, and releases it
 // afterwards. The work's context is cancelled when the client learns that the lock is lost. Pass
-// [redlatch.WithWait] to limit the wait.
-// If the lock is still busy then, the error matches [redlatch.ErrNotAcquired].
+// [redlatch.WithWait] to limit the wait. If the lock is still busy then, the error matches
+// [redlatch.ErrNotAcquired].
 //
 // Each call is an owner of its own, but a call with the work's context re-enters the lock. An
 // owner can enter each side several times. A writer may take the read side too, and keep it after
