@@ -34,11 +34,15 @@ func twoAhead(t *testing.T, server *redlatchtest.Server, store func()) {
 // If the pods took the lock one after another, the last of 300 would have the value after 18 s.
 func TestPodsReadTheBuiltValueTogether(t *testing.T) {
 	fixture.OneProcessor(t)
+	crowd := 300
+	if testing.Short() {
+		crowd = 30
+	}
 	for _, c := range []struct {
 		pods               int
 		trip, read, within time.Duration
 	}{
-		{300, 20 * ms, 20 * ms, 400 * ms},
+		{crowd, 20 * ms, 20 * ms, 400 * ms},
 		{30, ms, 40 * ms, 300 * ms},
 		{30, ms, time.Second, 3200 * ms},
 	} {
