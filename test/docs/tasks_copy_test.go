@@ -54,7 +54,7 @@ func price(ctx context.Context, prices *flight.Group[string], cache Cache, sku s
 	value, err := prices.Do(ctx, sku, get, func(ctx context.Context) (string, error) {
 		value, err := load(ctx)
 		if errors.Is(err, sql.ErrNoRows) {
-			value = "" // no real value; store "not found" too, or all pods query in turn
+			value = "" // stores "not found", or all pods query in turn; real values are never empty
 		} else if err != nil {
 			return "", err
 		}
