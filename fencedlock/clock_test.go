@@ -28,7 +28,7 @@ func drawInEveryWay(t *testing.T, client *redlatch.Client, opts ...redlatch.Acqu
 		hold := take()
 		token, err := lock.Token(t.Context())
 		require.NoError(t, err)
-		require.True(t, hold.Token() == token || way == "member", way) // a multi-lock has no token of its own
+		require.Equal(t, way != "re-entry", hold.Tokens()[name] == token, way)
 		require.WithinRange(t, time.UnixMicro(token), before, time.Now().Add(time.Millisecond), way)
 		return hold
 	}
@@ -116,7 +116,7 @@ func TestTokenIdleAfter_LeavesNoKeyAndTakesNoToken(t *testing.T) {
 		require.NoError(t, hold.Extend(t.Context(), time.Minute))
 		require.Equal(t, token, hold.Token())
 		inner := fixture.TakeAs(t, hold.Context(), lock)
-		require.Greater(t, inner.Token(), token)
+		require.Equal(t, token, inner.Token(), "a re-entry needs no counter to keep its token")
 		fixture.Release(t, inner, hold)
 
 		time.Sleep(time.Minute + time.Second)

@@ -28,7 +28,7 @@ func TestTokensAreExactUpToTheLargest(t *testing.T) {
 		require.Equal(t, last+1, first.Token())
 		inner, err := lock.Lock(first.Context())
 		require.NoError(t, err)
-		require.Equal(t, last+2, inner.Token())
+		require.Equal(t, last+1, inner.Token())
 		fixture.Release(t, inner)
 
 		waiter := fixture.Start(t, lock)

@@ -33,7 +33,7 @@ func (l *tokenLog) add(h *redlatch.Hold) {
 	l.tokens = append(l.tokens, h.Token())
 }
 
-// logged is a lock whose holds are added to a log while they are live.
+// logged is a lock whose outermost holds are added to a log while they are live.
 type logged struct {
 	redlatch.Locker
 	log *tokenLog
@@ -41,15 +41,15 @@ type logged struct {
 
 func (l logged) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
 	h, err := l.Locker.Lock(ctx, opts...)
-	if err == nil {
+	if err == nil && redlatch.HoldOf(ctx) == nil {
 		l.log.add(h)
 	}
 	return h, err
 }
 
 // Clients wait for each other, hand off within a process and enter again. Tokens grow with each
-// acquisition.
-func TestTokensGrowOverClientsHandOffsAndReentries(t *testing.T) {
+// acquisition that is no re-entry.
+func TestTokensGrowOverClientsAndHandOffs(t *testing.T) {
 	t.Parallel()
 	const clients, workers, rounds = 3, 4, 15
 	server := redistest.Start(t)
@@ -74,7 +74,9 @@ func TestTokensGrowOverClientsHandOffsAndReentries(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	require.GreaterOrEqual(t, len(log.tokens), clients*workers*rounds)
+	// A last acquisition without a re-entry leaves its own token in the counter.
+	fixture.Release(t, fixture.Take(t, logged{fencedlock.New(fixture.Open(t, server.URL()), name), &log}))
+	require.Len(t, log.tokens, clients*workers*rounds+1)
 	require.IsIncreasing(t, log.tokens)
 	requireCounter(t, server, log.tokens[len(log.tokens)-1])
 
@@ -195,7 +197,7 @@ func drawThrice(t *testing.T, server *redistest.Server, l *fencedlock.Lock) *red
 	t.Helper()
 	outer := fixture.Take(t, l)
 	inner := fixture.TakeAs(t, outer.Context(), l)
-	require.Greater(t, inner.Token(), outer.Token())
+	require.Equal(t, outer.Token(), inner.Token())
 	waiter := fixture.Start(t, l)
 	fixture.Until(t, func() bool { return len(server.Channels(t)) > 0 })
 	fixture.IsHeld(t, l) // answered after the waiter's second attempt: they share a connection

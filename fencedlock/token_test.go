@@ -77,7 +77,7 @@ func TestEveryAcquisitionDrawsTheNextToken(t *testing.T) {
 	requireCounter(t, server, ahead+7)
 }
 
-// What is in Redis after each step, and what is published. A re-entry draws a token too, as
+// What is in Redis after each step, and what is published. A re-entry advances the counter too, as
 // Redisson's does.
 func TestEachStepLeavesTheStateThatRedissonLeaves(t *testing.T) {
 	t.Parallel()
@@ -97,7 +97,7 @@ string "redisson_lock_token:{order:1001}" stays
 	held("1", 1)
 	inner := fixture.TakeAs(t, outer.Context(), l)
 	held("2", 2)
-	require.EqualValues(t, ahead+2, inner.Token())
+	require.EqualValues(t, ahead+1, inner.Token())
 	fixture.Release(t, inner)
 	held("1", 2)
 	require.EqualValues(t, ahead+1, outer.Token())

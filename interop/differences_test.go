@@ -133,6 +133,10 @@ var differences = []difference{
 		why:  "a counter that was lost must not give a token again; the programs begin with a counter that is ahead of the clock",
 	},
 	{
+		what: "a re-entry of a fenced lock keeps its owner's token; in Java it gets the counter's new value",
+		why:  "a gate that has seen the greater token would refuse the outer hold; the counter grows in both languages",
+	},
+	{
 		what: "an owner's read holds have one marker, which has the longest of their leases; in Java each hold has one",
 		why:  "Redisson keeps writers out while one of an owner's markers is there, so one says the same; see withOneMarker",
 	},

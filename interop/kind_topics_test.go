@@ -28,7 +28,8 @@ func shares(t *testing.T, p pair) {
 	p.requireNothingLeft(t)
 }
 
-// tokensGrow: each acquisition in either language has a greater token, also a re-entry.
+// tokensGrow: each acquisition in either language has a greater token. Go's re-entry keeps its
+// owner's token, and Java sees the counter grow as after a re-entry of its own.
 func tokensGrow(t *testing.T, p pair) {
 	lock, java := fencedlock.New(p.inGo, p.name), p.javaOwner(t, fenced, p.name)
 	var last int64
@@ -38,13 +39,16 @@ func tokensGrow(t *testing.T, p pair) {
 		require.Greater(t, hold.Token(), last)
 		again, err := lock.Lock(hold.Context())
 		require.NoError(t, err)
-		require.Greater(t, again.Token(), hold.Token())
+		require.Equal(t, hold.Token(), again.Token())
+		counter, err := java.thread.Token(bounded(t), java.of)
+		require.NoError(t, err)
+		require.Greater(t, counter, hold.Token())
 		require.NoError(t, again.Unlock(bounded(t)))
 		require.NoError(t, hold.Unlock(bounded(t)))
 
 		last, err = java.thread.LockAndGetToken(bounded(t), java.of)
 		require.NoError(t, err)
-		require.Equal(t, again.Token()+1, last)
+		require.Equal(t, counter+1, last)
 		seen, err := lock.Token(bounded(t))
 		require.NoError(t, err)
 		require.Equal(t, last, seen)

@@ -113,6 +113,7 @@ func (s *simulation) planFault(fault func(*simulation, time.Duration)) {
 // or of a ticket.
 func (w *worker) updateBehindGate(ctx context.Context, counter *gated.Counter) {
 	l := fencedlock.New(w.p.clients[0], gatedLock)
+	drawn := make(map[int64]time.Time) // when the call began that got each token first
 	update := func(call string, take func() (*redlatch.Hold, error), then func(*redlatch.Hold)) {
 		called := time.Now()
 		hold, err := take()
@@ -120,6 +121,10 @@ func (w *worker) updateBehindGate(ctx context.Context, counter *gated.Counter) {
 		if err != nil {
 			return
 		}
+		if first, kept := drawn[hold.Token()]; kept && call == "enter" {
+			called = first
+		}
+		drawn[hold.Token()] = called
 		counter.Update(hold.Token(), called.Add(-w.p.s.skew()), func() {
 			w.pause([]time.Duration{w.pace, w.pace, watchdogTimeout}[w.rnd.IntN(3)])
 		})

@@ -9,6 +9,10 @@ var fenceRules = []rule{
 		"if #last > #now or", "if true or",
 	},
 	{
+		"fence: a re-entry keeps its owner's token", "internal/engine/hold.go",
+		"if hold.token != 0 {\n\t\t// A re-entry", "if !OUT && hold.token != 0 {\n\t\t// A re-entry",
+	},
+	{
 		"fence: a write needs an exact column", "fencedlock/gate/sqlgate/table.go",
 		`b.WriteString(" AND " + d.exact(d.quote(t.Fence)))`, `if !OUT { b.WriteString(" AND " + d.exact(d.quote(t.Fence))) }`,
 	},
@@ -42,6 +46,7 @@ const databaseTests = "test/thirdparty/databases"
 
 var fenceGuards = map[string]struct{ folder, test string }{
 	"fence: a token follows the clock":             {"fencedlock", "TestClockTokens_GrowThroughALoss"},
+	"fence: a re-entry keeps its owner's token":    {"fencedlock", "TestReentryKeepsTheTokenOfItsOwner"},
 	"fence: a write needs an exact column":         {databaseTests, "TestNarrowFenceIsAnErrorAndAdmitsNobody"},
 	"fence: a fence that is read must be exact":    {databaseTests, "TestNarrowFenceIsAnErrorAndAdmitsNobody"},
 	"fence: a new row of PostgreSQL must be exact": {databaseTests, "TestNarrowFenceIsAnErrorAndAdmitsNobody"},

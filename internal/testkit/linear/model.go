@@ -17,8 +17,8 @@ type Model struct {
 var (
 	// Plain is a reentrant lock that one owner holds at a time.
 	Plain = model(hold{}, plain)
-	// Fenced is a plain lock whose acquisitions, re-entries included, each draw a token that is
-	// greater than all before.
+	// Fenced is a plain lock whose acquisitions each draw a token that is greater than all before.
+	// A re-entry does so too, as in Java, or keeps its owner's first token, as in Go.
 	Fenced = model(numbered{}, fenced)
 	// ReadWrite is a lock that many owners read or one writes. A writer may read too, and read on
 	// when it has stopped writing; a reader can't begin to write.
@@ -109,23 +109,29 @@ func acquired[S any](now, next S, free bool, c Call, a Answer) (S, bool) {
 	}
 }
 
-// numbered is a fenced lock: the hold, and the last token that anybody was told.
+// numbered is a fenced lock: the hold, its first token, and the last token that anybody was told.
 type numbered struct {
 	hold
-	last int64
+	first, last int64
 }
 
 func (n numbered) String() string { return fmt.Sprintf("%v, last token %d", n.hold, n.last) }
 
 func fenced(n numbered, c Call, a Answer) (numbered, bool) {
 	if c.Act == Token { // one may have been drawn by an entry that was taken away before its owner knew of it
-		return numbered{n.hold, a.Token}, a.Token >= n.last
+		return numbered{n.hold, n.first, a.Token}, a.Token >= n.last
 	}
 	next, right := plain(n.hold, c, a)
-	if c.Act == Acquire && a.OK {
-		return numbered{next, a.Token}, right && a.Token > n.last
+	switch {
+	case !next.held():
+		return numbered{next, 0, n.last}, right
+	case c.Act != Acquire || !a.OK:
+		return numbered{next, n.first, n.last}, right
+	case n.held():
+		return numbered{next, n.first, max(a.Token, n.last)}, right && (a.Token == n.first || a.Token > n.last)
+	default:
+		return numbered{next, a.Token, a.Token}, right && a.Token > n.last
 	}
-	return numbered{next, n.last}, right
 }
 
 // shared is a read/write lock: how often each owner reads, and who writes.
