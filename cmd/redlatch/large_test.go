@@ -193,16 +193,24 @@ func TestSearchSaysWhichWaitListsItHasNotRead(t *testing.T) {
 func TestMarksOfJobsAreCountedUnlessTheyAreAskedFor(t *testing.T) {
 	t.Parallel()
 	server, c := fixture.StartServer(t)
-	ranOnce(t, periodic.New(c, "report", periodic.Every(time.Second)))
+	ranOnce(t, periodic.New(c, "report", periodic.Every(time.Hour), periodic.WithMaxDelay(time.Hour)))
 	marks := len(list(t, "--redis", server.URL(), "report:*")) + 1200
 	require.Greater(t, marks, 1200)
-	repeat(t, server, 1, 1200, `hold('billing:2020-01-01T00:00:00.5Z:' .. i)`)
-	server.Do(t, "PEXPIRE", "billing:2020-01-01T00:00:00.5Z:1", "29000")
-	// These only look like marks: by a watchdog's TTL, by a time to come, and without an end.
-	names := []string{"slot:2020-01-01T00:00:00Z", "slot:2999-01-01T00:00:00Z", "billing:2020-01-02T00:00:00Z", "order:1"}
+	// Java has set these marks: 600 for each of two due times.
+	minute := time.Now().UTC().Truncate(time.Minute)
+	for _, due := range []time.Time{minute.Add(-time.Minute), minute} {
+		name := "billing:" + due.Add(500*time.Millisecond).Format(time.RFC3339Nano)
+		repeat(t, server, 1, 600, fmt.Sprintf(`hold('%s:' .. i); redis.call('pexpireat', '%[1]s:' .. i, %d)`, name, due.Add(11*time.Minute).UnixMilli()))
+	}
+	// These only look like marks: by a watchdog's TTL, by a time to come, without an end, and held
+	// with a long lease.
+	names := []string{
+		"slot:2020-01-01T00:00:00Z", "slot:2999-01-01T00:00:00Z", "billing:2020-01-02T00:00:00Z", "order:1",
+		"room:" + minute.Format(time.RFC3339), "room:" + minute.Add(-time.Hour).Format(time.RFC3339),
+	}
 	fixture.Take(t, rlock.New(c, names[0]))
 	for _, name := range names[1:] {
-		fixture.Take(t, rlock.New(c, name), redlatch.WithLease(time.Hour))
+		fixture.Take(t, rlock.New(c, name), redlatch.WithLease(time.Until(minute.Add(time.Hour))))
 	}
 	server.Do(t, "PERSIST", names[2])
 

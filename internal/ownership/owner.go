@@ -32,12 +32,13 @@ func (o Owner) LogValue() slog.Value { return slog.StringValue(o.String()) }
 // with another client, no owner made there has the same id. They are where no id from outside is
 // expected: a JVM's are small, and CheckThread refuses this range.
 const (
-	firstFresh = int64(1) << 62
-	freshCount = int64(1) << 40
-	freshRange = int64(1) << 56 // with those of past owners
+	firstFresh  = int64(1) << 62
+	freshCount  = int64(1) << 40
+	freshRange  = int64(1) << 56 // with those of past owners and keepers
+	firstKeeper = firstFresh + freshRange - freshCount
 
 	// MaxPasses is how often a lock can be passed on and each of its owners still has a Past.
-	MaxPasses = uint32(freshRange/freshCount) - 2
+	MaxPasses = uint32(freshRange/freshCount) - 3
 )
 
 var freshThreads atomic.Int64
@@ -81,3 +82,11 @@ func NewTicketThread() int64 { return -NewThread() }
 
 // IsTicket says whether a thread id is that of a ticket.
 func IsTicket(thread int64) bool { return thread <= -firstFresh && thread > -firstFresh-freshCount }
+
+// NewKeeperThread returns the thread id of a new keeper, which has a released lock for the rest of
+// its minimum hold. Keepers have the last block of the reserved range, so that whoever looks at a
+// lock can tell that nobody works under it.
+func NewKeeperThread() int64 { return NewThread() - firstFresh + firstKeeper }
+
+// IsKeeper says whether a thread id is that of a keeper.
+func IsKeeper(thread int64) bool { return thread >= firstKeeper && thread < firstKeeper+freshCount }
