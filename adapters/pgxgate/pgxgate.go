@@ -1,5 +1,6 @@
 // Package pgxgate keeps a former holder of a lock from overwriting the work of a later holder. It
-// is for programs that use github.com/jackc/pgx/v5 without database/sql.
+// is for programs that use github.com/jackc/pgx/v5 without database/sql. Its release of pgx needs
+// PostgreSQL 15 or newer.
 //
 // Each hold of a fenced lock has a growing number, its token. A row keeps the highest token that it
 // has seen, its fence, in a column "fence BIGINT NOT NULL DEFAULT 0". [Gate.Admit] refuses an older
