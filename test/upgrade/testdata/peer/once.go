@@ -22,9 +22,6 @@ var (
 	endings = make(chan string)
 )
 
-// javasKeys are the options with which a cache takes Java's locks.
-var javasKeys []flight.Option
-
 type event struct {
 	answer string
 	err    error
@@ -34,13 +31,9 @@ func (p *peer) doOnce(command string, args []string) (answer any, err error) {
 	switch command {
 	case "job": // NAME ATTEMPTS TIME…
 		go func() { events <- event{"over", p.runJob(args[0], must(strconv.Atoi(args[1])), args[2:])} }()
-	case "cached", "cached-as-java": // KEY, which can have spaces
-		var opts []flight.Option
-		if command == "cached-as-java" {
-			opts = javasKeys
-		}
+	case "cached": // KEY, which can have spaces
 		go func() {
-			value, err := p.cached(strings.Join(args, " "), opts)
+			value, err := p.cached(strings.Join(args, " "))
 			events <- event{value, err}
 		}()
 	case "finish", "interrupt":
@@ -93,7 +86,7 @@ func (p *peer) runJob(name string, attempts int, schedule times) (missed error) 
 }
 
 // cached returns the value of a key, which is the number of its builds.
-func (p *peer) cached(key string, opts []flight.Option) (string, error) {
+func (p *peer) cached(key string) (string, error) {
 	get := func(ctx context.Context) (string, bool, error) {
 		value, err := p.redis.Do(ctx, p.redis.B().Get().Key("price:"+key).Build()).ToString()
 		if rueidis.IsRedisNil(err) {
@@ -106,5 +99,5 @@ func (p *peer) cached(key string, opts []flight.Option) (string, error) {
 		builds, err := p.redis.Do(ctx, p.redis.B().Incr().Key("price:"+key).Build()).AsInt64()
 		return strconv.FormatInt(builds, 10), err
 	}
-	return flight.NewGroup[string](p.client, "lock:price:", time.Hour, opts...).Do(ctx, key, get, build)
+	return flight.NewGroup[string](p.client, "lock:price:", time.Hour).Do(ctx, key, get, build)
 }
