@@ -1,0 +1,66 @@
+package gormgate
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"time"
+
+	"gorm.io/gorm"
+
+	"github.com/redlatch/redlatch/sqltx"
+)
+
+// NewDB returns the [sqltx.DB] that runs the transactions of db under locks. opts has the isolation
+// level, and nil means the driver's default. The *gorm.DB that the work gets has the work's
+// context. NewDB sends nothing.
+//
+// If db is a transaction, each Run returns sqltx.ErrNested, because the commit would come after the
+// release. GORM's DefaultTransactionTimeout does not apply, because it would cancel a commit. Give
+// the context of Run a deadline instead.
+func NewDB(db *gorm.DB, opts *sql.TxOptions) *sqltx.DB[*gorm.DB] {
+	return sqltx.NewWith(pool{db, opts})
+}
+
+// pool is the sqltx.Pool of GORM.
+type pool struct {
+	db   *gorm.DB
+	opts *sql.TxOptions
+}
+
+func (p pool) Check() error {
+	if err := checkUsable(p.db); err != nil {
+		return err
+	}
+	if _, open := p.db.Statement.ConnPool.(gorm.TxCommitter); open {
+		return fmt.Errorf("gormgate: %w: give NewDB the *gorm.DB of gorm.Open, and call Run outside Transaction", sqltx.ErrNested)
+	}
+	return nil
+}
+
+func (p pool) Begin(ctx context.Context) (sqltx.Transaction[*gorm.DB], error) {
+	tx := p.db.WithContext(distantDeadline{ctx}).Begin(p.opts)
+	if tx.Error != nil {
+		return nil, tx.Error
+	}
+	conn, err := transactionOf(tx)
+	if err != nil {
+		return nil, err
+	}
+	return transaction{conn, conn.pool.(gorm.TxCommitter), tx}, nil
+}
+
+// transaction commits and rolls back below GORM, whose methods are not safe for concurrent use.
+type transaction struct {
+	connection
+	gorm.TxCommitter
+	tx *gorm.DB
+}
+
+func (t transaction) Handle(ctx context.Context) *gorm.DB { return t.tx.WithContext(ctx) }
+
+// distantDeadline keeps GORM from adding DefaultTransactionTimeout, as it does to each context
+// without a deadline.
+type distantDeadline struct{ context.Context }
+
+func (distantDeadline) Deadline() (time.Time, bool) { return time.Now().AddDate(100, 0, 0), true }

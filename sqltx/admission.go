@@ -1,0 +1,102 @@
+package sqltx
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/upkeep"
+	"github.com/redlatch/redlatch/multilock"
+)
+
+// fenceOf has the fence of each lock that a Fences has made. A hold leads back to its lock, so the
+// fence is found through any wrapper, multi-lock or ticket.
+var fenceOf sideTable[session.Resource, fence]
+
+// admission is a token, and the fence that must admit it before the work.
+type admission struct {
+	name  string
+	fence fence
+	token int64
+}
+
+// admissionsOf returns an admission for each fenced lock of a hold, or an error if a token can't be
+// checked. The order is that of the names, in which two transactions can't deadlock.
+func admissionsOf(hold *redlatch.Hold) ([]admission, error) {
+	all, err := appendFenced(nil, ref.Get(hold))
+	if len(all) == 0 || err != nil {
+		return nil, err
+	}
+	tokens := hold.Tokens()
+	for i, a := range all {
+		all[i].token = tokens[a.name]
+		if all[i].token == 0 {
+			return nil, severalCounters(a.name)
+		}
+	}
+	slices.SortFunc(all, func(a, b admission) int { return cmp.Compare(a.name, b.name) })
+	return all, nil
+}
+
+// appendFenced appends the name and the fence of each hold with a token, at any depth.
+func appendFenced(all []admission, hold ref.Holder) (_ []admission, err error) {
+	if composed, ok := hold.(ref.Composed); ok {
+		for _, member := range composed.Members() {
+			if all, err = appendFenced(all, member); err != nil {
+				return nil, err
+			}
+		}
+		return all, nil
+	}
+	if hold.Token() == 0 {
+		return all, nil
+	}
+	if onServer, ok := hold.(upkeep.Hold); ok {
+		resource, _ := onServer.Resource()
+		if its, found := fenceOf.load(resource); found {
+			return append(all, admission{name: hold.Name(), fence: its}), nil
+		}
+	}
+	return nil, noFence(hold.Name())
+}
+
+// checkFenced finds the errors of admissionsOf before the lock is taken. It can't see through a
+// user's own Locker, so admissionsOf has the last word. seen has the multi-locks that are checked
+// already, because repeats can double the number of members at each level.
+func checkFenced(lock redlatch.Locker, inRedLock bool, seen map[*multilock.Lock]bool) error {
+	inner, _ := ref.Unwrap(lock)
+	if multi, ok := inner.(*multilock.Lock); ok && !seen[multi] {
+		seen[multi] = true
+		group := ref.Get(multi)
+		for _, member := range group.Members {
+			if err := checkFenced(member, inRedLock || group.Red, seen); err != nil {
+				return err
+			}
+		}
+	}
+	inside := ref.LockOf(lock)
+	if inside == nil || inside.Kind.Name != "fenced" {
+		return nil
+	}
+	if inRedLock {
+		return severalCounters(inside.Name)
+	}
+	if _, found := fenceOf.load(&inside.Resource); !found {
+		return noFence(inside.Name)
+	}
+	return nil
+}
+
+func noFence(name string) error {
+	return fmt.Errorf("sqltx: nothing would check the token of the fenced lock %q; "+
+		"get that lock from the Locker of InRows or InTable", clip.Text(name))
+}
+
+func severalCounters(name string) error {
+	return fmt.Errorf("sqltx: the fenced lock %q is in a RedLock or on several servers, whose tokens no fence can compare; "+
+		"take it on one server", clip.Text(name))
+}

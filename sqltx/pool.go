@@ -1,0 +1,72 @@
+package sqltx
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
+)
+
+// Pool begins the transactions of a database library. Only adapters need it; see [NewWith].
+type Pool[Tx any] interface {
+	// Check returns why the pool can never begin a transaction, or nil. It sends nothing. Run calls
+	// Check before it takes the lock.
+	Check() error
+	// Begin waits for a connection, and begins a transaction. ctx can end while Begin runs. After
+	// that, ctx ends only when Run waits no longer, so the commit and the rollback may use ctx.
+	Begin(ctx context.Context) (Transaction[Tx], error)
+}
+
+// Transaction is an open transaction of a [Pool]. Run ends it with one call of Commit or Rollback.
+// If the work has ended the transaction, both must return an error that matches sql.ErrTxDone.
+//
+// Rollback can come while the work still runs, unless the transaction is an [Interrupter].
+type Transaction[Tx any] interface {
+	// Driver sends the statements of the fences.
+	sqlgate.Driver
+	// Handle returns the library's own value, for work that has the context ctx.
+	Handle(ctx context.Context) Tx
+	// Commit returns nil if the database has confirmed the commit. An error proves a rollback if
+	// its method SQLState() string returns a code that [DB.Run] lists.
+	Commit() error
+	// Rollback undoes the transaction, and gives its connection back.
+	Rollback() error
+}
+
+// Interrupter is a [Transaction] whose Rollback is not safe while the work still runs.
+type Interrupter interface {
+	// Interrupt makes the database roll back while the work runs, and frees the transaction's place
+	// in the pool. Rollback follows when the work has returned.
+	Interrupt()
+}
+
+// standardPool is the Pool of database/sql.
+type standardPool struct {
+	db   *sql.DB
+	opts *sql.TxOptions
+}
+
+func (p standardPool) Check() error {
+	if p.db == nil {
+		return errors.New("sqltx: the *sql.DB is nil")
+	}
+	return nil
+}
+
+func (p standardPool) Begin(ctx context.Context) (Transaction[*sql.Tx], error) {
+	tx, err := p.db.BeginTx(ctx, p.opts)
+	if err != nil {
+		return nil, err
+	}
+	return standardTx{sqlgate.DriverOf(tx), tx}, nil
+}
+
+type standardTx struct {
+	sqlgate.Driver
+	tx *sql.Tx
+}
+
+func (t standardTx) Handle(context.Context) *sql.Tx { return t.tx }
+func (t standardTx) Commit() error                  { return t.tx.Commit() }
+func (t standardTx) Rollback() error                { return t.tx.Rollback() }
