@@ -23,12 +23,15 @@ func TestReplicasAreReadByTheNamesOfTheirFields(t *testing.T) {
 	}
 }
 
-func TestToolsAreNotCountedAsReplicas(t *testing.T) {
-	for text, want := range map[string]int{
-		"slave0:ip=h,port=0\r\nslave1:ip=h,port=0":  0,
-		"slave0:ip=h,port=0\r\nslave1:ip=h,port=10": 1,
-		"slave0:ip=0.0.0.0,port=0":                  1,
-		"connected_slaves:2":                        2,
+func TestIdentityHasTheStrongestSignOfAReplica(t *testing.T) {
+	for text, want := range map[string]Presence{
+		"connected_slaves:0\r\nmaster_replid2:000":   Absent,
+		"repl_backlog_active:1":                      Traces,
+		"slave0:ip=h,port=0\r\nslave1:ip=h,port=0":   Traces,
+		"repl_backlog_active:1\r\nmaster_replid2:ab": Promoted,
+		"slave0:ip=h,port=0\r\nslave1:ip=h,port=10":  Present,
+		"slave0:ip=0.0.0.0,port=0":                   Present,
+		"connected_slaves:2\r\nmaster_replid2:ab":    Present,
 	} {
 		require.Equal(t, want, ReadIdentity("", text, time.Time{}).Replicas, text)
 	}
@@ -49,4 +52,13 @@ func TestConnectionForACopyIsNoReplica(t *testing.T) {
 	const main = "slave1:ip=h,port=1,state=bg_transfer,offset=0,lag=0,type=main-channel\r\n"
 	require.Equal(t, Replication{}, ReadReplication("connected_slaves:1"+copying))
 	require.Equal(t, Replication{Replicas: []Replica{{Address: "h:1"}}}, ReadReplication("connected_slaves:2"+copying+main))
+}
+
+func TestSightingsNeverFall(t *testing.T) {
+	var seen Sightings
+	require.Equal(t, Unread, seen.Highest())
+	for _, step := range [][2]Presence{{Absent, Absent}, {Promoted, Promoted}, {Absent, Promoted}, {Present, Present}} {
+		seen.Note(step[0])
+		require.Equal(t, step[1], seen.Highest())
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -63,7 +64,7 @@ const (
 // block. It is not called after the time until, if the master never had replicas, or if
 // maxUnackedWrites writes were guarded already.
 func (m *Master) Guard(key string, until time.Time, lost func()) {
-	if m.neverHadReplicas() {
+	if m.needsNoGuard() {
 		return
 	}
 	if !m.guard(unackedWrite{key: key, until: until, lost: lost}) {
@@ -105,9 +106,8 @@ func (m *Master) moveDummy(job *commit) bool {
 	return false
 }
 
-// neverHadReplicas reports whether writes need no WAIT now, and the master is not known to have
-// ever had a replica. No replica can then take over.
-func (m *Master) neverHadReplicas() bool { return m.NeedsNoWait() && !m.hadReplicas.Load() }
+// needsNoGuard reports whether no replica can take over, so that no failover can undo a write.
+func (m *Master) needsNoGuard() bool { return m.NeedsNoWait() && m.Replicas() < layout.Traces }
 
 // guard adds w to the guarded writes, if there is room. It returns false if the Master is closed.
 func (m *Master) guard(w unackedWrite) bool {
@@ -158,7 +158,7 @@ func (m *Master) updateGuarded(batch []*commit, lastCovered int64, state ackStat
 		m.reportAllLost()
 		return
 	}
-	now, needless := time.Now(), m.neverHadReplicas() // Guard may have run before this was known
+	now, needless := time.Now(), m.needsNoGuard() // Guard may have run before this was known
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if state == acked || slices.ContainsFunc(batch, func(job *commit) bool { return job.background }) {

@@ -6,15 +6,15 @@ import "maps"
 var serverRules = []rule{
 	{
 		"servers: Single finds a replica on a new connection", "internal/topology/identity.go",
-		"\tn.topology.noteReplicas(reached)\n", "if !OUT {\nn.topology.noteReplicas(reached)\n}\n",
+		"\tn.topology.noteReplicas(reached.Replicas)\n", "if !OUT {\nn.topology.noteReplicas(reached.Replicas)\n}\n",
 	},
 	{
-		"servers: Single keeps looking for replicas", "internal/topology/lone.go",
+		"servers: Single keeps looking for replicas", "internal/topology/replicas.go",
 		"if link == nil ||", "if OUT || link == nil ||",
 	},
 	{
-		"servers: Single expects replicas at a promoted master", "internal/topology/lone.go",
-		"|| id.HasPredecessor()", "|| !OUT && id.HasPredecessor()",
+		"servers: Single expects replicas at a promoted master", "internal/layout/identity.go",
+		"if id.HasPredecessor() {", "if !OUT && id.HasPredecessor() {",
 	},
 	{
 		"servers: a hidden role is reported", "internal/replication/acks.go",

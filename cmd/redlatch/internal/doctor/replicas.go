@@ -81,7 +81,7 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 		}
 		if answer.Kind == reply.Forbidden {
 			f.Advice = "Add +" + strings.ToLower(query[0]) + " to the user's ACL rule."
-			if n.KnowsReplicas() && s.Config.CheckLockSyncedSlaves == config.SyncedSlavesAny {
+			if n.Replicas() == layout.Present && s.Config.CheckLockSyncedSlaves == config.SyncedSlavesAny {
 				f.Level, f.Advice = Fault, f.Advice+" Until then, new Go clients refuse this server."
 			}
 		}

@@ -1,0 +1,44 @@
+package layout
+
+import "sync/atomic"
+
+// Presence answers the question whether a master has replicas. A higher value is stronger evidence
+// that another server can take over.
+type Presence uint32
+
+// The values of Presence, in rising order.
+const (
+	Unread   Presence = iota // nothing is known
+	Absent                   // the master has no replica, and no sign of a former one
+	Traces                   // the master keeps a backlog, so it has lately been copied or been a replica
+	Promoted                 // the master has replaced another master, whose replicas may join within seconds
+	Present                  // the master has a replica, even if that replica still loads its data
+)
+
+// Presence returns what the list says about the master's replicas.
+func (r Replication) Presence() Presence {
+	for _, replica := range r.Replicas {
+		if !replica.IsTool() {
+			return Present
+		}
+	}
+	if r.Backlog || len(r.Replicas) > 0 {
+		return Traces
+	}
+	return Absent
+}
+
+// Sightings keeps the highest [Presence] that a client has seen. It never falls, because a master
+// that lists no replica any more may only be cut off from its replicas. The zero value is Unread.
+// It is safe for concurrent use.
+type Sightings struct{ highest atomic.Uint32 }
+
+// Highest returns the highest value that Note has got.
+func (s *Sightings) Highest() Presence { return Presence(s.highest.Load()) }
+
+// Note records a sighting.
+func (s *Sightings) Note(p Presence) {
+	for before := s.Highest(); before < p; before = s.Highest() {
+		s.highest.CompareAndSwap(uint32(before), uint32(p))
+	}
+}
