@@ -29,7 +29,6 @@
 //     taken that lock.
 //
 // This is the gate of package [sqlgate], which describes the tables, the guarantees and the errors.
-// If the fence's column is too narrow for a token, the error can be pgx's "failed to encode".
 package pgxgate
 
 import (

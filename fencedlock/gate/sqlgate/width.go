@@ -2,8 +2,11 @@ package sqlgate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 )
 
 // A column that clamps, cuts or rounds a token, or compares tokens as texts, admits late writers.
@@ -45,9 +48,23 @@ func (d Dialect) leastFence(token int64) int64 {
 // number, and so never lets the caller's values in.
 func (g *Gate) raiseFence(ctx context.Context, db Driver, key any, least int64) error {
 	if _, err := db.Exec(ctx, g.table.raise(), []any{least, key, least}); err != nil {
-		return fmt.Errorf("sqlgate: write the fence of %s, which must be a BIGINT: %w", g.row(key), err)
+		return fmt.Errorf("sqlgate: write the fence of %q, which must be a BIGINT: %w", g.row(key), err)
 	}
 	return nil
+}
+
+// writeError is the error of a statement that writes the token. PostgreSQL refuses a token that its
+// column can't hold before the statement's own check runs, and so may the driver.
+func (g *Gate) writeError(key any, token int64, err error) error {
+	const outOfRange = "22003"
+	var coded interface{ SQLState() string }
+	overflows := errors.As(err, &coded) && coded.SQLState() == outOfRange
+	quotesToken := token > math.MaxInt32 && strings.Contains(err.Error(), strconv.FormatInt(token, 10))
+	if g.table.Dialect == Postgres && (overflows || quotesToken) {
+		return fmt.Errorf("sqlgate: write %q; if the column %q is no 64-bit integer, change it to BIGINT: %w",
+			g.row(key), g.table.Fence, err)
+	}
+	return fmt.Errorf("sqlgate: write %q: %w", g.row(key), err)
 }
 
 func (g *Gate) narrowError() error {
