@@ -75,7 +75,7 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 				read := map[int]bool{}
 				for _, m := range mention.FindAllStringSubmatch(script.Source, -1) {
 					n, err := strconv.Atoi(m[2])
-					if err != nil {
+					if err != nil || (variadic >= 0 && n > variadic) {
 						n = variadic + 1
 					}
 					if m[1] == kind {
@@ -94,7 +94,8 @@ func TestHeaderNamesWhatTheScriptReads(t *testing.T) {
 func TestScriptsPassWhereKeysMustBeLiterals(t *testing.T) {
 	instead := map[string]string{
 		"renew": "renew_one", "rw_renew": "rw_renew_one", "grouped_renew": "grouped_renew_one", "fair_release_wake": "fair_release",
-		"acquire_all": "acquire", "mark_keys": "acquire", // mark_keys only prepares for acquire_all
+		"fenced_acquire_all": "fenced_acquire",
+		"acquire_all":        "acquire", "mark_keys": "acquire", // mark_keys only prepares for acquire_all
 	}
 	passes := make(map[string]bool)
 	for _, script := range lua.Catalog() {
