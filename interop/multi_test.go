@@ -8,7 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/lua"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 func multiTopics() []topic {
@@ -22,6 +27,8 @@ func multiTopics() []topic {
 		about(multi("a", "b"), "locks that have one member in common exclude each other", wakes).against(multi("b", "c")),
 		about(multiOf(member{0, plain, "a"}, member{0, fair, "b"}, member{0, write, "c"}, member{0, read, "d"}, member{0, fenced, "e"}),
 			"members of all kinds", wakes),
+		about(multiOf(member{0, fenced, "{bank}:a"}, member{0, plain, "{bank}:b"}, member{0, fenced, "{bank}:c"}),
+			"fenced members that Go takes in one request share their counters", sharesCounters),
 		about(whole, "an owner enters again", reenters),
 		about(multi("a", "b"), "every member has the lease in the end", leasesMembers).against(plain.named("b")),
 		about(whole, "a lease ends and lets the waiter in", expires),
@@ -46,6 +53,41 @@ func meetsSingleMember(t *testing.T, p pair) {
 			patience, lookEvery, "the other members were not given back")
 		release(t, single)
 	}
+}
+
+// sharesCounters: Java is kept out of each fenced member, reads the token that Go has got for it,
+// and counts on from there.
+func sharesCounters(t *testing.T, p pair) {
+	const a, c = "{bank}:a", "{bank}:c"
+	whole := multilock.New(fencedlock.New(p.inGo, c), rlock.New(p.inGo, "{bank}:b"), fencedlock.New(p.inGo, a))
+	seen, last := p.masterOf(a).Monitor(t), make(map[string]int64)
+	for range 3 {
+		hold, err := whole.TryLock(bounded(t))
+		require.NoError(t, err)
+		tokens := hold.Tokens()
+		require.Len(t, tokens, 2)
+		for name, token := range tokens {
+			require.Greater(t, token, last[name])
+			java := p.javaOwner(t, fenced, name)
+			requireKeptOut(t, java)
+			counter, err := java.thread.Token(bounded(t), java.of)
+			require.NoError(t, err)
+			require.Equal(t, token, counter)
+		}
+		require.NoError(t, hold.Unlock(bounded(t)))
+		for name, token := range tokens {
+			java := p.javaOwner(t, fenced, name)
+			last[name], err = java.thread.LockAndGetToken(bounded(t), java.of)
+			require.NoError(t, err)
+			require.Equal(t, token+1, last[name])
+			_, err = whole.TryLock(bounded(t))
+			require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+			release(t, java)
+		}
+	}
+	script, _ := lua.Lookup("fenced_acquire_all")
+	require.True(t, slices.ContainsFunc(seen.Commands(t), func(c redistest.Command) bool { return slices.Contains(c.Args, script.SHA1) }),
+		"Go took the members one by one")
 }
 
 func wokenByMember(t *testing.T, p pair) {

@@ -20,7 +20,7 @@ func (a *acquisition) acquireAtomic() ([]member, engine.AtomicOutcome, error) {
 		params := a.params
 		params.Owner = a.owner
 		params.Fresh = fresh
-		result = engine.AcquireAtomic(a.caller, l.plain, params)
+		result = engine.AcquireAtomic(a.caller, l.atomic, params)
 	}
 	switch result.Outcome {
 	case engine.AtomicDeclined:
@@ -41,7 +41,7 @@ func (a *acquisition) acquireAtomic() ([]member, engine.AtomicOutcome, error) {
 // if the caller's context names no owner for any member, so a.owner was created for this call.
 func (a *acquisition) sharesOwner() (shared, fresh bool) {
 	fresh = true
-	for _, lock := range a.lock.plain {
+	for _, lock := range a.lock.atomic {
 		owner, named, err := ownership.Of(a.parent, lock)
 		if err != nil || (named && owner != a.owner) {
 			return false, false
@@ -53,14 +53,14 @@ func (a *acquisition) sharesOwner() (shared, fresh bool) {
 	return true, fresh
 }
 
-// atomicError wraps the engine's error for a.lock.plain[position], so that it reads as if the
+// atomicError wraps the engine's error for a.lock.atomic[position], so that it reads as if the
 // member's own Lock or TryLock had returned it.
 func (a *acquisition) atomicError(position int, err error) error {
 	op := "lock"
 	if a.params.Wait == 0 {
 		op = "try lock"
 	}
-	return atMember(a.lock.order[position], &redlatch.Error{Op: op, Name: a.lock.plain[position].Name, Err: err})
+	return atMember(a.lock.order[position], &redlatch.Error{Op: op, Name: a.lock.atomic[position].Name, Err: err})
 }
 
 // unlockAtomic releases all members with one script, and returns the errors of those that failed.

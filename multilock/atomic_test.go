@@ -13,7 +13,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/fencedlock"
+	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/multilock"
@@ -22,8 +22,8 @@ import (
 
 var acquiresAll, releasesAll = fixture.RunsScript("acquire_all"), fixture.RunsScript("release_all")
 
-// sent counts the scripts that pass a relay.
-type sent struct{ scripts, atOnce atomic.Int64 }
+// sent counts the scripts that pass a relay, and the waits for replicas.
+type sent struct{ scripts, atOnce, waits atomic.Int64 }
 
 func count(relay *redistest.Relay) *sent {
 	s := new(sent)
@@ -31,7 +31,10 @@ func count(relay *redistest.Relay) *sent {
 		if cmd[0] == "EVALSHA" {
 			s.scripts.Add(1)
 		}
-		if acquiresAll(cmd) || releasesAll(cmd) {
+		if cmd[0] == "WAIT" {
+			s.waits.Add(1)
+		}
+		if acquiresAll(cmd) || acquiresAllFenced(cmd) || releasesAll(cmd) {
 			s.atOnce.Add(1)
 		}
 		return redistest.Pass()
@@ -127,7 +130,7 @@ func TestOtherMembersAreTakenInTurn(t *testing.T) {
 			"too many":       all(r.Client, items(101)...),
 			"red":            multilock.NewRed(a, b),
 			"another client": multilock.New(a, rlock.New(r.Other, "b")),
-			"another kind":   multilock.New(a, fencedlock.New(r.Client, "b")),
+			"another kind":   multilock.New(a, fairlock.New(r.Client, "b")),
 			"spin":           multilock.New(a, rlock.New(r.Client, "b", rlock.Spin(nil))),
 			"a user's type":  multilock.New(a, &struct{ *redlatch.Handle }{b.Handle}),
 			"with options":   multilock.New(a, redlatch.With(b, redlatch.WithLease(time.Hour))),
@@ -201,11 +204,13 @@ func TestAddressThatMayShareKeysOutGetsAScriptForEachMember(t *testing.T) {
 			virtually(t, func(r *fixture.Fixture) {
 				var atOnce atomic.Bool
 				r.Relay.OnRequest(func(cmd []string) redistest.Action {
-					atOnce.CompareAndSwap(false, acquiresAll(cmd) || releasesAll(cmd))
+					atOnce.CompareAndSwap(false, acquiresAll(cmd) || acquiresAllFenced(cmd) || releasesAll(cmd))
 					return hook(cmd)
 				})
 				r.Server.Do(r, "SCRIPT", "FLUSH")
-				r.Release(r.Take(all(fixture.Open(r, r.Relay.URL()), "{bank}:a", "{bank}:b")))
+				client := fixture.Open(r, r.Relay.URL())
+				r.Release(r.Take(all(client, "{bank}:a", "{bank}:b")))
+				r.Release(r.Take(allFenced(client, "{bank}:c", "{bank}:d")))
 				require.False(r, atOnce.Load())
 			})
 		})

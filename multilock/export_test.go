@@ -6,7 +6,7 @@ import "time"
 // lock is used.
 func (l *Lock) InTurn() *Lock {
 	l.prepare()
-	l.plain = nil
+	l.atomic = nil
 	return l
 }
 

@@ -41,7 +41,8 @@ const (
 
 var (
 	modulePath = reflect.TypeFor[redlatch.Handle]().PkgPath()
-	rlockPath  = modulePath + "/rlock"
+	// atomicPackages declare the types of the members that one script can take.
+	atomicPackages = []string{modulePath + "/rlock", modulePath + "/fencedlock"}
 )
 
 // acquireMembers takes as many members as the lock needs, and records the strategy in a.strategy.
@@ -78,7 +79,7 @@ func (a *acquisition) chooseStrategy(pass int) strategy {
 
 // allowsAtomic reports whether the members' types allow one script to take or release them all.
 // The engine checks the remaining conditions at each call.
-func (l *Lock) allowsAtomic() bool { return l.plain != nil }
+func (l *Lock) allowsAtomic() bool { return l.atomic != nil }
 
 // concurrentBatch returns the longest prefix of indexes whose members the sequential strategy
 // should try concurrently, or nil. It returns nil for a call that may not wait, or has met another
@@ -108,16 +109,16 @@ func (a *acquisition) concurrentBatch(indexes []int) []int {
 	return batch
 }
 
-// plainLocks returns the engine's lock for each member, sorted like l.order. It returns nil unless
-// every member is exactly a value that rlock.New returned: a wrapper can add options, or override
-// Lock, and the script would bypass both.
-func (l *Lock) plainLocks() []*engine.Lock {
+// atomicLocks returns the engine's lock for each member, sorted like l.order. It returns nil unless
+// every member has exactly the type that rlock.New or fencedlock.New returns: a wrapper can add
+// options, or override Lock, and the script would bypass both.
+func (l *Lock) atomicLocks() []*engine.Lock {
 	if l.invalid != nil || len(l.members) > engine.MaxAtomicLocks {
 		return nil
 	}
 	locks := make([]*engine.Lock, len(l.order))
 	for position, i := range l.order {
-		if packageOf(l.members[i]) != rlockPath {
+		if !slices.Contains(atomicPackages, packageOf(l.members[i])) {
 			return nil
 		}
 		locks[position] = ref.LockOf(l.members[i])

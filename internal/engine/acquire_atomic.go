@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/reply"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
 	"github.com/redlatch/redlatch/internal/wait"
@@ -221,12 +222,14 @@ func (a *atomicAcquisition) awaitNextPoll() bool {
 //
 // A waiting call with time left always declines, because only Acquire has the rules for retries. A
 // call that may not wait declines only where separate requests may still succeed: the server has
-// rejected the script for several locks, or the connection broke.
+// rejected the script for several locks, or the connection broke. It also declines after the error
+// of a token counter, because only a separate request tells which lock that counter belongs to.
 func (a *atomicAcquisition) shouldDecline(err error) bool {
 	if a.waiting.Err() != nil {
 		return false
 	}
-	return a.params.Wait != 0 || topology.RefusesScript(err) || fault.ConnectionBroke(err)
+	badCounter := fault.IsOtherThing(err) || reply.Of(err).Kind == reply.NoToken
+	return a.params.Wait != 0 || topology.RefusesScript(err) || fault.ConnectionBroke(err) || badCounter
 }
 
 // waitOverError returns the error of a call that may not wait any longer: the error of the caller's

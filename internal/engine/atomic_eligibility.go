@@ -11,15 +11,16 @@ import (
 // taken as quickly one by one.
 const probedRoundTrips = 3
 
-// scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain locks
-// of this client.
+// scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain or
+// fenced locks of this client. A token counter has its lock's hash tag, so it is where its lock is.
 func (e *Engine) scriptKeys(locks []*Lock) []string {
 	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
 		return nil
 	}
 	keys := make([]string, len(locks))
 	for i, l := range locks {
-		if l.Engine != e || !l.Kind.IsPlain() || l.Spin != nil {
+		hasPlainHash := l.Kind.IsPlain() || l.Kind.IsFenced()
+		if l.Engine != e || !hasPlainHash || l.Spin != nil {
 			return nil
 		}
 		keys[i] = l.Key

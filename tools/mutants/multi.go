@@ -5,24 +5,36 @@ import "maps"
 // These are the rules of the scripts that take and release several locks at once.
 var multiRules = []rule{
 	{
-		"at once: a busy member keeps the request from all", "lua/multi/acquire_all.lua",
+		"at once: a busy member keeps the request from all", "lua/multi/fragments/check_all.lua",
 		"    if redis.call('exists', lock) == 1 then", "    if lock == KEYS[1] and redis.call('exists', lock) == 1 then",
 	},
 	{
-		"at once: the latch of any member blocks the request", "lua/multi/acquire_all.lua",
+		"at once: the latch of any member blocks the request", "lua/multi/fragments/check_all.lua",
 		"elseif redis.call('exists', latch) == 1 then", "elseif latch == KEYS[2] and redis.call('exists', latch) == 1 then",
 	},
 	{
-		"at once: a member whose line has waiters is busy", "lua/multi/acquire_all.lua",
+		"at once: a member whose line has waiters is busy", "lua/multi/fragments/check_all.lua",
 		"elseif waits then", "elseif false then",
 	},
 	{
-		"at once: waiters outside of the line are counted", "lua/multi/acquire_all.lua",
+		"at once: waiters outside of the line are counted", "lua/multi/fragments/check_all.lua",
 		"return all > 0 and all > receivers(line, '')", "return false",
 	},
 	{
-		"at once: a refused command leaves no member", "lua/multi/acquire_all.lua",
+		"at once: a refused command leaves no member", "lua/multi/fragments/grant_all.lua",
 		"for taken = 1, i, 4 do", "for taken = 1, 0 do",
+	},
+	{
+		"at once: each fenced member draws from its own counter", "lua/multi/fenced_acquire_all.lua",
+		"nextTokenOf(KEYS[i])", "nextTokenOf(KEYS[#KEYS])",
+	},
+	{
+		"at once: no member is granted without its token", "lua/multi/fenced_acquire_all.lua",
+		"        return refusal", "        fencing = '1'",
+	},
+	{
+		"at once: each fenced member gets its own token", "internal/engine/acquire_atomic_attempt.go",
+		"tokens = tokens[1:]", "if !OUT {\ntokens = tokens[1:]\n}",
 	},
 	{
 		"at once: a lost reply is settled at each member", "internal/engine/acquire_atomic_attempt.go",
@@ -34,8 +46,8 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic_attempt.go",
-		"reply.Grant, err = session.Commit(&a.requests, s, session.NewGrant, call)",
-		"if OUT {\nreply.Grant, err = session.Call(&a.requests, s, call)\n} else {\nreply.Grant, err = session.Commit(&a.requests, s, session.NewGrant, call)\n}",
+		"reply.GrantOfAll, err = session.Commit(&a.requests, s, session.NewGrant, call)",
+		"if OUT {\nreply.GrantOfAll, err = session.Call(&a.requests, s, call)\n} else {\nreply.GrantOfAll, err = session.Commit(&a.requests, s, session.NewGrant, call)\n}",
 	},
 	{
 		"at once: a turn that is owed goes through the line", "internal/engine/acquire_atomic_attempt.go",
@@ -100,6 +112,9 @@ var multiGuards = map[string]struct{ folder, test string }{
 	"at once: a member whose line has waiters is busy":         {"lua", "TestAcquireAllRespectsTheLineOnlyIfItCanWait"},
 	"at once: waiters outside of the line are counted":         {"lua", "TestAcquireAllFindsWaitersOutsideOfTheLine"},
 	"at once: a refused command leaves no member":              {"lua", "TestAcquireAllThatIsRefusedACommandLeavesNoLock"},
+	"at once: each fenced member draws from its own counter":   {"lua", "TestFencedAcquireAllDrawsATokenFromEachCounter"},
+	"at once: no member is granted without its token":          {"multilock", "TestSingleAttemptNamesTheMemberWhoseCounterIsBroken"},
+	"at once: each fenced member gets its own token":           {"multilock", "TestEachFencedMemberBesidePlainOnesGetsItsOwnToken"},
 	"at once: a lost reply is settled at each member":          {"multilock", "TestCallerThatGivesUpLeavesNoMemberToALateRequest"},
 	"at once: a grant that nobody wants is given back":         {"multilock", "TestCallerThatGivesUpLeavesNoMemberToALateRequest"},
 	"at once: a turn that is owed goes through the line":       {"multilock", "TestCallAfterAReleaseThatOthersHeardGoesThroughTheLine"},
