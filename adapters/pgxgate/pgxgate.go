@@ -1,34 +1,27 @@
-// Package pgxgate keeps a former holder of a lock from overwriting the work of a later holder. It
-// is for programs that use github.com/jackc/pgx/v5 without database/sql. Its release of pgx needs
-// PostgreSQL 15 or newer.
+// Package pgxgate runs transactions of github.com/jackc/pgx/v5 under locks, and keeps a former
+// holder of a lock from overwriting the work of a later holder. It is for programs that use pgx
+// without database/sql. Its release of pgx needs PostgreSQL 15 or newer.
 //
-// Each hold of a fenced lock has a growing number, its token. A row keeps the highest token that it
-// has seen, its fence, in a column "fence BIGINT NOT NULL DEFAULT 0". [Gate.Admit] refuses an older
-// token, so call it first in each transaction:
+// [NewDB] is the DB of package [sqltx] for pgx. Its Run takes the lock, lets the row check the
+// lock's fencing token, calls your work, commits, and then releases the lock:
 //
-//	stock, err := pgxgate.New(sqlgate.Table{Name: "stock", Key: "item"})
+//	db := pgxgate.NewDB(pool, pgx.TxOptions{})
+//	stock, err := sqltx.InRows[string](client, "lock:stock:",
+//		sqlgate.Table{Dialect: sqlgate.Postgres, Name: "stock", Key: "item"})
 //	…
-//	lock := fencedlock.New(client, "lock:stock:lamp")
-//	err = redlatch.Run(ctx, lock, func(ctx context.Context) error {
-//		// The commit must outlast ctx, or the lock could be released before the commit arrives.
-//		return pgx.BeginFunc(context.WithoutCancel(ctx), pool, func(tx pgx.Tx) error {
-//			if err := stock.Admit(ctx, tx, "lamp", redlatch.HoldOf(ctx).Token()); err != nil {
-//				return err // gate.ErrStale: the lock has passed to another holder
-//			}
-//			_, err := tx.Exec(ctx, "UPDATE stock SET price = 25 WHERE item = 'lamp'")
-//			return err
-//		})
+//	err = db.Run(ctx, stock.Locker("lamp"), func(ctx context.Context, tx pgx.Tx) error {
+//		_, err := tx.Exec(ctx, "UPDATE stock SET price = 25 WHERE item = 'lamp'")
+//		return err
 //	})
+//
+// [Gate] is for a token from another process, or a transaction that another library owns. Package
+// [sqlgate] has the rules for that, and describes the tables, the guarantees and the errors.
 //
 // # What is not guaranteed
 //
-//   - The gate does not protect a read before Admit, or stop a writer that never calls Admit.
-//   - A rollback to a savepoint undoes an admission. A nested transaction of pgx is a savepoint,
-//     so call Admit in the outermost transaction.
+//   - A fence does not stop a writer that never checks its token.
 //   - Java's tokens begin at 1 again when Redis loses data. The gate refuses them until Go has
 //     taken that lock.
-//
-// This is the gate of package [sqlgate], which describes the tables, the guarantees and the errors.
 package pgxgate
 
 import (

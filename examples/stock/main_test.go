@@ -38,6 +38,8 @@ func TestABuyerThatWasPausedForTooLongIsRefused(t *testing.T) {
 	s, err := newShop(t.Context(), redlatchtest.New(t).Client())
 	require.NoError(t, err)
 	defer s.db.Close()
-	require.NoError(t, s.take(t.Context(), "lamp", 2))
-	require.ErrorIs(t, s.take(t.Context(), "lamp", 1), gate.ErrStale)
+	require.NoError(t, s.reserve(t.Context(), "lamp"))
+	_, err = s.db.ExecContext(t.Context(), "UPDATE stock SET fence = 2 * fence") // as a later buyer would
+	require.NoError(t, err)
+	require.ErrorIs(t, s.reserve(t.Context(), "lamp"), gate.ErrStale)
 }

@@ -46,8 +46,7 @@ var modules = []module{
 	{"test/thirdparty", "redis.Nil", []string{"redis github.com/redis/go-redis/v9", "github.com/redlatch/redlatch/flight"}},
 	{"test/thirdparty", "*gin.Context", []string{"github.com/gin-gonic/gin"}},
 	{"test/thirdparty", "func sellWith", []string{
-		"github.com/redlatch/redlatch/adapters/gormgate", "gorm.io/gorm",
-		"github.com/redlatch/redlatch/adapters/pgxgate", "github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool",
+		"github.com/redlatch/redlatch/adapters/gormgate", "gorm.io/gorm", "github.com/redlatch/redlatch/sqltx",
 	}},
 	{".", "", []string{
 		"golang.org/x/sync/errgroup",
@@ -66,6 +65,7 @@ var modules = []module{
 		"github.com/redlatch/redlatch/redlatchtest",
 		"github.com/redlatch/redlatch/rwlock",
 		"github.com/redlatch/redlatch/semaphore",
+		"github.com/redlatch/redlatch/sqltx",
 	}},
 }
 

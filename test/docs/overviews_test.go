@@ -54,19 +54,19 @@ var assumed = map[string]assumptions{
 	"adapters/gocron":  {[]string{"cron github.com/go-co-op/gocron/v2"}, "var scheduler cron.Scheduler"},
 	"adapters/goredis": {[]string{"redis github.com/redis/go-redis/v9"}, "var rdb *redis.Client"},
 	"adapters/gormgate": {
-		[]string{"gorm.io/gorm", corePath + "/fencedlock", corePath + "/fencedlock/gate/sqlgate"},
+		[]string{"gorm.io/gorm", corePath + "/sqltx", corePath + "/fencedlock/gate/sqlgate"},
 		"var gormDB *gorm.DB; type Stock struct{}",
 	},
 	"adapters/pgxgate": {
-		[]string{"github.com/jackc/pgx/v5", corePath + "/fencedlock", corePath + "/fencedlock/gate/sqlgate"},
-		"var pool *pgx.Conn",
+		[]string{"github.com/jackc/pgx/v5", "github.com/jackc/pgx/v5/pgxpool", corePath + "/sqltx", corePath + "/fencedlock/gate/sqlgate"},
+		"var pool *pgxpool.Pool",
 	},
 	"adapters/rueidis": {
 		[]string{"github.com/redis/rueidis"}, "var rdb rueidis.Client; var options rueidis.ClientOption",
 	},
 	"codec":                     {[]string{corePath + "/maplock"}, "var checkOut" + workFunc},
 	"fairlock":                  {nil, "var export" + workFunc},
-	"fencedlock":                {[]string{corePath + "/fencedlock/gate/sqlgate"}, ""},
+	"fencedlock":                {nil, "var upload func(context.Context, int64) error"},
 	"fencedlock/gate":           {nil, "var token int64; var write" + workFunc},
 	"fencedlock/gate/redisgate": {[]string{"github.com/redis/rueidis"}, "var rdb rueidis.Client"},
 	"flight": {nil, `type Price int; var sku string
@@ -80,6 +80,10 @@ var assumed = map[string]assumptions{
 	},
 	"rwlock":    {nil, "var readPrices, changePrices" + workFunc},
 	"semaphore": {nil, "var export" + workFunc},
+	"sqltx": {
+		[]string{corePath + "/fencedlock/gate/sqlgate"},
+		"var sqlDB *sql.DB; var from, to, amount int64; var transfer func(context.Context, *sql.Tx, int64, int64, int64) error",
+	},
 }
 
 // compiledIn names another module for the code of a package whose own module lacks the dependencies

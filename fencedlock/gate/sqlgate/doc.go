@@ -2,6 +2,10 @@
 // fencing token is older than one that has written the row. Package gate describes what gates are
 // for.
 //
+// If your process takes the lock and runs the transaction, use package sqltx, which calls this
+// gate. Call the gate yourself for a token from another process, or in a transaction that another
+// library owns.
+//
 // # Overview
 //
 // The row has a column for the token of its last writer:
@@ -23,11 +27,25 @@
 // statements after it. For GORM and for pgx without database/sql, use the modules adapters/gormgate
 // and adapters/pgxgate.
 //
+// # In a transaction of your own
+//
+//  1. Begin the transaction after Lock, and end it before Unlock. Otherwise the transaction can see
+//     the data as it was before the wait, or the next holder can read before the commit.
+//  2. Admit all locks before the first read; see [Gate.AdmitAll]. Update protects no read before
+//     it, because the write of an earlier holder can arrive between the two.
+//  3. Admit in the outermost transaction. A rollback to a savepoint undoes the admissions since
+//     that savepoint, and the nested transactions of GORM and pgx are savepoints.
+//  4. Begin and commit with context.WithoutCancel(ctx). When its context ends, a driver returns
+//     from Commit at once, although the COMMIT is on its way.
+//  5. Let the result of Commit decide. redlatch.Run can return ErrLost after a commit has succeeded.
+//     After a failed Commit, the data may have changed.
+//  6. One lock has one fence. A fence in a row does not stop a holder that checks another table.
+//
 // # A table of fences
 //
 // If a lock guards several rows, rows that come and go, or rows with a composite key, keep the
-// fences in a table of their own, with a row for each lock. Begin each transaction with AdmitAll on
-// that table, or for one lock with AdmitOrInsert. The lock's name is the key:
+// fences in a table of their own, with a row for each lock. Give that table to sqltx.InTable, or
+// call AdmitAll on it, or for one lock AdmitOrInsert. The lock's name is the key:
 //
 //	CREATE TABLE fences (id TEXT NOT NULL PRIMARY KEY, fence BIGINT NOT NULL DEFAULT 0) -- SQLite
 //	CREATE TABLE fences (id TEXT PRIMARY KEY, fence BIGINT NOT NULL DEFAULT 0) -- Postgres
@@ -57,13 +75,6 @@
 // PostgreSQL stores names that were created without quotes in lower case.
 //
 // # What is not
-//
-// Update does not protect a read before it: the write of an earlier holder can arrive between the
-// two. If the new values depend on the old ones, call Admit before the read. With several locks,
-// admit all of them before the first read; see [Gate.AdmitAll].
-//
-// A rollback to a savepoint undoes the admissions since that savepoint, and the transaction goes on
-// unprotected. The nested transactions of GORM and pgx are savepoints, so admit in the outermost.
 //
 // A new row has no fence yet. Insert it with the token in its fence column, or with 0 where the
 // insertion needs no lock; a unique key decides between two inserters. A deleted row has no fence

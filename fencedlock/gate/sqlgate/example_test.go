@@ -32,7 +32,8 @@ func ExampleGate_Update() {
 	fmt.Println(errors.Is(err, sqlgate.ErrNoRow)) // true, if there is no account 8
 }
 
-// What Values can't express follows Admit in a transaction.
+// What Values can't express follows Admit in a transaction. Here the token comes with a request.
+// For a lock of your own process, use package sqltx.
 func ExampleGate_Admit() {
 	accounts, err := sqlgate.New(sqlgate.Table{Dialect: sqlgate.SQLite, Name: "accounts"})
 	if err != nil {
@@ -40,7 +41,7 @@ func ExampleGate_Admit() {
 		return
 	}
 	withdraw := func(ctx context.Context, token int64, amount int) error {
-		tx, err := db.BeginTx(ctx, nil)
+		tx, err := db.BeginTx(context.WithoutCancel(ctx), nil)
 		if err != nil {
 			return err
 		}

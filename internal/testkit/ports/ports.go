@@ -8,7 +8,6 @@ package ports
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -65,32 +64,6 @@ func (r RequestLocks) Release(ctx context.Context, key string) error {
 	hold := r[key][last]
 	r[key] = r[key][:last]
 	return hold.Unlock(ctx)
-}
-
-// InTransaction releases the locks of work after the commit or the rollback.
-func InTransaction(ctx context.Context, db *sql.DB, work func(*sql.Tx, RequestLocks) error) error {
-	locks := RequestLocks{}
-	defer func() {
-		for key, holds := range locks {
-			for range holds {
-				_ = locks.Release(ctx, key)
-			}
-		}
-	}()
-	tx, err := db.BeginTx(context.WithoutCancel(ctx), nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-	if err := work(tx, locks); err != nil {
-		return err
-	}
-	for _, holds := range locks {
-		if len(holds) > 0 && holds[0].Err() != nil {
-			return holds[0].Err()
-		}
-	}
-	return tx.Commit()
 }
 
 // Reserve takes a lock or a permit that another request releases.
