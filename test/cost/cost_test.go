@@ -82,6 +82,17 @@ func TestUncontendedPairMakesFewObjects(t *testing.T) {
 	require.LessOrEqual(t, objects, 8.0)
 }
 
+// Run looks at the address of its function, for the record of a hold that lasts.
+func TestRunLeavesItsFunctionOnTheStack(t *testing.T) {
+	l, calls := redlatch.Locker(nil), 0
+	plain := testing.AllocsPerRun(10, func() { _ = redlatch.Run(t.Context(), l, nil) })
+	closure := testing.AllocsPerRun(10, func() {
+		_ = redlatch.Run(t.Context(), l, func(context.Context) error { calls++; return nil })
+	})
+	require.Equal(t, plain, closure)
+	require.Zero(t, calls)
+}
+
 // slowConn sends each packet late.
 type slowConn struct {
 	net.Conn
@@ -197,6 +208,7 @@ func TestTenThousandHoldsAreRenewedByOneGoroutine(t *testing.T) {
 			})
 		}
 		wg.Wait()
+		require.NoError(t, client.Close()) // deletes the records of the holders
 		require.Zero(t, r.Server.Do(t, "DBSIZE").Int())
 	})
 }
