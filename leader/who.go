@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/upkeep"
 )
 
 // Leader is who leads at one moment. The zero Leader is nobody. Leaders can be compared with ==.
@@ -39,7 +40,7 @@ func Who(ctx context.Context, lock redlatch.Locker) (Leader, error) {
 	if !can {
 		return Leader{}, errNoLeader
 	}
-	seen, err := inspectable.Inspect(ctx)
+	seen, err := inspectable.Inspect(upkeep.WithoutRecords(ctx))
 	if err != nil {
 		return Leader{}, err
 	}

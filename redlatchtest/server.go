@@ -17,8 +17,10 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/luacall"
 	"github.com/redlatch/redlatch/internal/memredis"
 	"github.com/redlatch/redlatch/internal/ref"
+	"github.com/redlatch/redlatch/internal/upkeep"
 )
 
 // Server is a Redis in memory. It is safe for concurrent use.
@@ -49,7 +51,11 @@ func New(t testing.TB) *Server {
 		address: fmt.Sprintf("127.192.2.%d:%d", n%250+1, 1024+n/250),
 	}
 	s.redis = memredis.New(clock{s})
-	s.java = sync.OnceValue(func() *redlatch.Client { return s.Client() })
+	s.java = sync.OnceValue(func() *redlatch.Client {
+		java := s.Client()
+		upkeep.RecorderOf(ref.SessionOf(java)).SwitchOff()
+		return java
+	})
 	forget := conn.ConnectTo(s.address, s.connect)
 	t.Cleanup(func() {
 		forget()
@@ -90,7 +96,8 @@ func (s *Server) Open(cfg config.Config, opts ...redlatch.Option) *redlatch.Clie
 }
 
 // Java returns a client that stands for a Java service, the same at each call. A lock looks the
-// same in Redis whether Redisson or Redlatch holds it.
+// same in Redis whether Redisson or Redlatch holds it. As with Redisson, Inspect shows no age,
+// process or code for this client's holds.
 func (s *Server) Java() *redlatch.Client { return s.java() }
 
 var threads atomic.Int64
@@ -122,10 +129,14 @@ func (s *Server) Lose(names ...string) {
 	_, _ = s.redis.Do(append([]string{"DEL"}, names...)...)
 }
 
-// Keys are the names of all keys, sorted: locks and what belongs to them.
+// Keys are the names of all keys, sorted: locks and what belongs to them. The records of long holds
+// are left out.
 func (s *Server) Keys() []string {
-	// A client's probe runs in the background, so its keys would make a user's test flaky.
-	return slices.DeleteFunc(s.redis.Keys(), func(key string) bool { return strings.Contains(key, "redlatch-probe-") })
+	// Probes and records come and go in the background, so their keys would make a user's test flaky.
+	return slices.DeleteFunc(s.redis.Keys(), func(key string) bool {
+		_, isRecord := luacall.LockOfRecord(key)
+		return isRecord || strings.Contains(key, "redlatch-probe-")
+	})
 }
 
 // Delay makes each request take d longer from now on. 0 ends that.

@@ -13,13 +13,27 @@ const prefix = "redlatch:"
 // Of returns the name of a client's connections. An empty label stands for host and process.
 func Of(label, clientID string) string {
 	if label == "" {
-		host, err := os.Hostname()
-		if err != nil {
-			host = "unknown-host"
-		}
-		label = host + "/" + strconv.Itoa(os.Getpid())
+		label = hostAndProcess()
 	}
 	return prefix + strings.Map(allowed, label) + ":" + clientID
+}
+
+// Process names this process in the record of a holder. All pods of a service can have one label,
+// so host and process always follow.
+func Process(label string) string {
+	const longestLabel = 128 // leaves room for the host within the record's limit
+	if label == "" {
+		return hostAndProcess()
+	}
+	return label[:min(len(label), longestLabel)] + "@" + hostAndProcess()
+}
+
+func hostAndProcess() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown-host"
+	}
+	return host + "/" + strconv.Itoa(os.Getpid())
 }
 
 // allowed replaces what CLIENT SETNAME refuses.

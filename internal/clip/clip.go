@@ -4,8 +4,10 @@ package clip
 import "unicode/utf8"
 
 // Text cuts a text in a message to a readable length, between two characters.
-func Text(s string) string {
-	const limit = 96
+func Text(s string) string { return To(s, 96) }
+
+// To cuts a text after at most limit bytes, between two characters, and marks the cut.
+func To(s string, limit int) string {
 	if len(s) <= limit {
 		return s
 	}

@@ -24,10 +24,11 @@ type Holder interface {
 	Links() *Links
 }
 
-// Links connects a hold to the two things that can use it. The link to the caller's redlatch.Hold
-// detects a hold that the program has dropped without Unlock. The link to a multi-lock, if the hold
-// is a member, tells the multi-lock when the hold is released or lost. The zero value has no links.
-// Links is safe for concurrent use.
+// Links connects a hold to the things that use it. The link to the caller's redlatch.Hold detects a
+// hold that the program has dropped without Unlock. The link to a multi-lock, if the hold is a
+// member, tells the multi-lock when the hold is released or lost. The links to the user's code and
+// to its context explain a hold that lasts. The zero value has no links. Links is safe for
+// concurrent use.
 type Links struct {
 	// Both fields refer to the caller's redlatch.Hold, first strongly and later weakly. Only a weak
 	// pointer can show that the Hold was garbage-collected, but it is expensive to create. So the
@@ -35,7 +36,9 @@ type Links struct {
 	public atomic.Pointer[Holder]
 	weak   atomic.Pointer[weakHold]
 
-	member atomic.Pointer[membership] // nil unless the hold is a member of a multi-lock
+	member atomic.Pointer[membership]  // nil unless the hold is a member of a multi-lock
+	site   atomic.Pointer[Site]        // nil until the caller gets the hold
+	work   atomic.Pointer[WorkContext] // the hold's context; nil until somebody asks for it
 
 	// FoundLost is true once an Unlock has returned a loss. If the release was the first request to
 	// notice that loss, the hold's Err says only that the hold was released.
@@ -96,6 +99,26 @@ func Join(member Holder, whole *Links, ended func()) {
 	if member.Err() != nil {
 		member.Links().Ended()
 	}
+}
+
+// Whole returns the links of the outermost multi-lock of which the hold is a member, or else l.
+func (l *Links) Whole() *Links {
+	for m := l.member.Load(); m != nil; m = l.member.Load() {
+		l = m.whole
+	}
+	return l
+}
+
+// SetWork links the context of a hold that has no [End].
+func (l *Links) SetWork(work *WorkContext) { l.work.Store(work) }
+
+// WorkErr returns the error of the hold's context. It is nil while nobody has asked for that
+// context. WorkErr calls neither the hold nor the user's code, so the caller may hold any mutex.
+func (l *Links) WorkErr() error {
+	if work := l.work.Load(); work != nil {
+		return work.Context.Err()
+	}
+	return nil
 }
 
 // Ended tells the hold's multi-lock, if there is one, that the hold was released or lost. Further

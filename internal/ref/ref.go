@@ -45,10 +45,15 @@ func Get[V, T any, P public[V, T]](of P) (inside T) {
 type Holder = lifetime.Holder
 
 // NewHold makes the redlatch.Hold that a caller gets, as in NewHold[redlatch.Hold](hold). The log
-// names the lock if the caller forgets it.
-func NewHold[V any, P public[V, Holder]](inside Holder) *V {
+// names the lock if the caller forgets it, and a record names the caller if the hold lasts.
+func NewHold[V any, P public[V, Holder]](inside Holder) *V { return NewHoldBelow[V, P](inside, 2) }
+
+// NewHoldBelow is a faster NewHold for a caller that knows its depth: so many frames of the library
+// lie between NewHoldBelow and the user's code, or more.
+func NewHoldBelow[V any, P public[V, Holder]](inside Holder, ownFrames int) *V {
 	made := New[V, Holder, P](inside)
 	inside.Links().Track(P(made).inside())
+	inside.Links().NoteCallers(ownFrames + 1)
 	return made
 }
 

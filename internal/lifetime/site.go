@@ -1,0 +1,132 @@
+package lifetime
+
+import (
+	"path"
+	"reflect"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// Site is the place in the user's code to which a hold belongs. There is one Site for each place,
+// so a hold stores only a pointer, and pointers can be compared. A Site is immutable.
+type Site struct {
+	// Code names functions with their files and lines, the innermost first. It names no directory.
+	Code string
+	Use  Use
+
+	inLibrary bool // the first caller is not the user's code
+}
+
+// Use says how a program uses a hold.
+type Use uint8
+
+const (
+	// ByHand means that the caller of Lock unlocks the hold. The caller's context may have been meant
+	// only for the wait.
+	ByHand Use = iota
+	// ForWork means that a function runs under the hold, and must stop when the hold's context ends.
+	ForWork
+	// ForDuty is like ForWork, for a leader or a job. Such a hold lasts for long on purpose.
+	ForDuty
+)
+
+const (
+	module = "github.com/redlatch/redlatch"
+	// runner is the function behind Run and Do. It replaces the site by that of its work, so a search
+	// among its callers would be wasted.
+	runner = module + ".underLock"
+	// maxWrappers bounds the search for the user's code among the library's frames.
+	maxWrappers = 12
+)
+
+// siteKey has two return addresses for ByHand, and otherwise the entry of a function.
+type siteKey struct {
+	pcs [2]uintptr
+	use Use
+}
+
+// sites maps a siteKey to its *Site. The size of the program bounds the map.
+var sites sync.Map
+
+// NoteCallers makes the first two callers outside the library the hold's site. skip is the number
+// of frames above NoteCallers that are known to be the library's.
+func (l *Links) NoteCallers(skip int) {
+	var pcs [maxWrappers + 2]uintptr
+	skip += 2 // runtime.Callers and NoteCallers
+	// Each frame costs time, and most programs call the lock directly.
+	runtime.Callers(skip, pcs[:2])
+	site := siteOf(siteKey{pcs: [2]uintptr(pcs[:])})
+	if site.inLibrary {
+		runtime.Callers(skip, pcs[:])
+		for i := 1; site.inLibrary && i <= maxWrappers; i++ {
+			site = siteOf(siteKey{pcs: [2]uintptr(pcs[i:])})
+		}
+	}
+	l.site.Store(site)
+}
+
+// NoteWork makes the function fn, which runs under the hold, the hold's site. Unlike the callers,
+// fn names the user's code also on a goroutine of the library, and below a helper of the user.
+func (l *Links) NoteWork(fn any, use Use) {
+	// Value.Pointer would move each closure that is passed to Run to the heap.
+	entry := uintptr(reflect.ValueOf(fn).UnsafePointer())
+	l.site.Store(siteOf(siteKey{[2]uintptr{entry}, use}))
+}
+
+// Site returns the hold's site, which is never nil. Ask the result of [Links.Whole].
+func (l *Links) Site() *Site {
+	if site := l.site.Load(); site != nil {
+		return site
+	}
+	return siteOf(siteKey{})
+}
+
+func siteOf(key siteKey) *Site {
+	site, known := sites.Load(key)
+	if !known {
+		site, _ = sites.LoadOrStore(key, newSite(key))
+	}
+	return site.(*Site)
+}
+
+func newSite(key siteKey) *Site {
+	site := &Site{Use: key.use}
+	if key.use != ByHand {
+		if fn := runtime.FuncForPC(key.pcs[0]); fn != nil {
+			file, line := fn.FileLine(key.pcs[0])
+			site.Code = describe(fn.Name(), file, line)
+		}
+		return site
+	}
+	var callers []string
+	for i, pc := range key.pcs {
+		frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
+		own := inLibrary(&frame)
+		if i == 0 {
+			site.inLibrary = own && frame.Function != runner
+		}
+		if !own && frame.Function != "" && !strings.HasPrefix(frame.Function, "runtime.") {
+			callers = append(callers, describe(frame.Function, frame.File, frame.Line))
+		}
+	}
+	site.Code = strings.Join(callers, " < ")
+	return site
+}
+
+// inLibrary counts the module's own tests as users.
+func inLibrary(frame *runtime.Frame) bool {
+	inModule := strings.HasPrefix(frame.Function, module+".") || strings.HasPrefix(frame.Function, module+"/")
+	return inModule && !strings.HasSuffix(frame.File, "_test.go")
+}
+
+// describe returns a text such as "wallet.(*Store).Debit (store.go:71)". A method value has a
+// generated wrapper, whose name ends in "-fm", and which has no file.
+func describe(function, file string, line int) string {
+	name := strings.TrimSuffix(path.Base(function), "-fm")
+	if !strings.HasSuffix(file, ".go") {
+		return name
+	}
+	return name + " (" + path.Base(file) + ":" + strconv.Itoa(line) + ")"
+}
