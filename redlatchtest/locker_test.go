@@ -44,6 +44,23 @@ func TestALockerNeedsNoServer(t *testing.T) {
 	require.ErrorIs(t, hold.Err(), redlatch.ErrNotHeld)
 }
 
+func TestFencedLockerKeepsTheTokenInAReentry(t *testing.T) {
+	t.Parallel()
+	lock, other := redlatchtest.NewFencedLocker("a"), redlatchtest.NewFencedLocker("b")
+	take := func(ctx context.Context, l redlatch.Locker) *redlatch.Hold {
+		hold, err := l.Lock(ctx)
+		require.NoError(t, err)
+		return hold
+	}
+	take(t.Context(), lock)
+	outer := take(t.Context(), lock)
+	between := take(outer.Context(), other)
+	inner := take(between.Context(), lock)
+	lock.Lose()
+	afterLoss := take(context.WithoutCancel(inner.Context()), lock)
+	require.Equal(t, []int64{2, 1, 2, 3}, []int64{outer.Token(), between.Token(), inner.Token(), afterLoss.Token()})
+}
+
 func TestFencedLockerGivesGrowingTokens(t *testing.T) {
 	t.Parallel()
 	lock := redlatchtest.NewFencedLocker("a")

@@ -45,7 +45,7 @@ func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.Acq
 	}
 	err = l.use("resume", ticket, err, func(number int64) {
 		delete(l.tickets, number)
-		hold = l.holdLocked(ctx, terms.Lease)
+		hold = l.holdLocked(ctx, terms.Lease, nil)
 	})
 	return hold, err
 }
