@@ -39,7 +39,7 @@ func heldLocks(r *fixture.Fixture) []string {
 	return slices.DeleteFunc(fixture.Locks(r.Server.Snapshot(r).Keys()), isCounter)
 }
 
-// requireNewestTokens requires that the hold has exactly the tokens that these locks' counters have.
+// requireNewestTokens requires that the hold's tokens are the values of these locks' counters.
 func requireNewestTokens(r *fixture.Fixture, hold *redlatch.Hold, names ...string) {
 	r.Helper()
 	want := make(map[string]int64)

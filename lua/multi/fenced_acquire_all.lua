@@ -1,5 +1,5 @@
--- Grants several locks to one owner, either all or none, and gives each fenced lock a new token. The
--- other locks are plain. The owner must not hold any of the locks yet.
+-- Grants several locks to one owner, either all or none, and gives each fenced lock a new token.
+-- The other locks are plain. The owner must not hold any of the locks yet.
 --
 -- KEYS[1..]  lock      four keys for each lock, as in acquire_all; then the token counter of each fenced lock
 -- ARGV[1]    lease     each lock's TTL in milliseconds

@@ -1,5 +1,5 @@
--- This fragment gives each lock to the owner. If the server rejects a write, it ends the script with
--- that error. The script must define lease, owner and lockKeys, as for check_all.lua.
+-- This fragment gives each lock to the owner. If the server rejects a write, it ends the script
+-- with that error. The script must define lease, owner and lockKeys, as for check_all.lua.
 for i = 1, lockKeys, 4 do
     local reply = redis.pcall('hset', KEYS[i], owner, '1')
     if reply == 1 then
