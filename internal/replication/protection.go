@@ -1,0 +1,44 @@
+package replication
+
+// protection says whether a replica confirms the grants at a master. Only the log depends on it.
+type protection = uint32
+
+const (
+	noneExpected protection = iota // the master has never had a replica that could confirm a grant
+	protected                      // the master has had such a replica, and no grant has lacked it since
+	unprotected                    // the log has said that grants go on without a replica
+)
+
+// expectProtectionLocked notes if the master has a working replica, or misses a replica. A replica
+// that still loads its first data has never protected a lock.
+func (m *Master) expectProtectionLocked() {
+	if t := &m.tracker; t.linked > 0 || t.expected > len(t.info.Replicas) {
+		m.protection.CompareAndSwap(noneExpected, protected)
+	}
+}
+
+// NoteGrantWithoutReplica records that a grant counts although no replica has acknowledged it. If
+// the master should have a replica, the first such grant is logged.
+func (m *Master) NoteGrantWithoutReplica() {
+	if m.protection.Load() != protected || m.Unchecked() { // a refused command has its own warning
+		return
+	}
+	if !m.lastWriteHasCopy() && m.protection.CompareAndSwap(protected, unprotected) {
+		m.log.Warn("locks are granted without a replica, so a failover or the loss of the master can lose locks",
+			"server", m.server.Address(), "advice", "repair the master's replica, or add one")
+	}
+}
+
+// noteProtectionReturns logs the first write that a replica acknowledges after the warning.
+func (m *Master) noteProtectionReturns() {
+	if m.protection.Load() == unprotected && m.lastWriteHasCopy() && m.protection.CompareAndSwap(unprotected, protected) {
+		m.log.Info("a replica confirms locks again", "server", m.server.Address())
+	}
+}
+
+// lastWriteHasCopy reports whether a replica has the latest batch, and with it all earlier writes.
+func (m *Master) lastWriteHasCopy() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.tracker.copies > 0
+}

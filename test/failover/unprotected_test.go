@@ -1,0 +1,119 @@
+package failover_test
+
+import (
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
+)
+
+const withoutReplica, withReplicaAgain = "locks are granted without a replica", "a replica confirms locks again"
+
+// lockFor takes and releases the lock twice a second, and waits out each pause.
+func lockFor(f *fixture.Fixture, d time.Duration) {
+	f.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+		if hold, err := f.Lock().TryLock(f.Context()); err == nil {
+			f.Release(hold)
+		}
+	}
+}
+
+func TestLog_SaysOnceThatGrantsLackTheReplicaAndThatItIsBack(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, allModes, 1, func(f *fronted) {
+		logs, replica := &fixture.LogBuffer{}, f.servers.Replicas()[0].Server
+		f.open(logs.Option())
+		lockFor(f.Fixture, 2*time.Second)
+		for round := range 2 {
+			replica.Stop(f)
+			lockFor(f.Fixture, 3*time.Second)
+			require.Equal(f, round, logs.Count(withoutReplica), "nothing is granted in the pause")
+			lockFor(f.Fixture, 30*time.Second)
+			require.Equal(f, round+1, logs.Count(withoutReplica))
+			require.Equal(f, round, logs.Count(withReplicaAgain))
+			replica.Cont(f)
+			lockFor(f.Fixture, 10*time.Second)
+			require.Equal(f, round+1, logs.Count(withReplicaAgain))
+		}
+	})
+}
+
+// The master counts as alone by then, so the grant needs no WAIT.
+func TestLog_SaysThatGrantsLackAReplicaThatHasLeftLongAgo(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, "Single Primary", 1, func(f *fronted) {
+		logs := &fixture.LogBuffer{}
+		f.open(logs.Option())
+		held := f.Take(f.Lock())
+		f.servers.Replicas()[0].Kill(f)
+		time.Sleep(10 * time.Minute)
+		f.Release(held)
+		time.Sleep(1500 * time.Millisecond)
+		require.Zero(f, logs.Count(withoutReplica), "nothing was granted")
+		lockFor(f.Fixture, 5*time.Second)
+		require.Equal(f, 1, logs.Count(withoutReplica))
+
+		follow(f.T, redistest.Start(f), f.Server)
+		lockFor(f.Fixture, 5*time.Second)
+		require.Equal(f, 1, logs.Count(withReplicaAgain))
+	})
+}
+
+func TestLog_SaysThatGrantsLackTheReplicaWithSentinel(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		w, logs := newWatched(t, 1), &fixture.LogBuffer{}
+		w.Client = fixture.Client(t, config.Config{Servers: config.Sentinel("locks", w.urls...)}, nil, logs.Option())
+		w.next.Kill(t)
+		lockFor(w.Fixture, 10*time.Second)
+		require.Equal(t, 1, logs.Count(withoutReplica))
+	})
+}
+
+func TestLog_IsSilentWhileAnotherReplicaConfirmsOrNoneIsExpected(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range []int{0, 2} {
+		behindOneAddress(t, allModes, replicas, func(f *fronted) {
+			logs := &fixture.LogBuffer{}
+			f.open(logs.Option())
+			lockFor(f.Fixture, 2*time.Second)
+			if replicas > 0 {
+				f.servers.Replicas()[1].Kill(f)
+			}
+			lockFor(f.Fixture, 20*time.Second)
+			f.locksWithin(200 * time.Millisecond)
+			require.Zero(f, logs.Count(withoutReplica)+logs.Count(withReplicaAgain))
+		})
+	}
+}
+
+func TestPause_SaysWhenItEnds(t *testing.T) {
+	t.Parallel()
+	announced := regexp.MustCompile(`the failover pause should end by (\d\d:\d\d:\d\d) \S+, in (\d+s)`)
+	for _, lose := range []func(*redistest.Server, testing.TB){(*redistest.Server).Kill, (*redistest.Server).Stop} {
+		behindOneAddress(t, "Single Primary", 1, func(f *fronted) {
+			f.open()
+			f.locksWithin(50 * time.Millisecond)
+			lose(f.servers.Replicas()[0].Server, f)
+			lockFor(f.Fixture, 3*time.Second)
+			_, err := f.Lock().TryLock(f.Context())
+			require.ErrorIs(f, err, redlatch.ErrNotReplicated)
+			words := announced.FindStringSubmatch(err.Error())
+			require.NotNil(f, words, err)
+			left, err := time.ParseDuration(words[2])
+			require.NoError(f, err)
+			end := time.Now().Add(left)
+			require.Contains(f, []string{end.Format(time.TimeOnly), end.Add(time.Second).Format(time.TimeOnly), end.Add(-time.Second).Format(time.TimeOnly)}, words[1])
+
+			f.Release(f.Take(f.Lock()))
+			require.WithinDuration(f, end, time.Now(), 1500*time.Millisecond)
+		})
+	}
+}
