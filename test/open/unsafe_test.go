@@ -76,13 +76,50 @@ func TestOpenDemandsTheRightsToCheckReplicas(t *testing.T) {
 	}
 }
 
-func TestOpenDemandsNoRightsAtALoneServer(t *testing.T) {
+// Each remedy of the refusal leads to locks, which the replica has if there is one.
+func TestOpenRefusesAnACLThatHidesWhetherThereAreReplicas(t *testing.T) {
+	t.Parallel()
+	pair := redistest.StartReplicated(t, 1, redistest.Steady())
+	lone, master := redistest.Start(t), pair.Master().Server
+	for server, rights := range map[*redistest.Server]string{lone: "+info", master: "+info +wait"} {
+		cfg := asUserWithout(t, server, "-info -wait", config.Single(server.URL()))
+		err := fixture.OpenRefused(t, cfg)
+		requireUnsafe(t, err, server.Addr(), "grant +info, and +wait if", "SyncedSlavesOff")
+		require.NotContains(t, err.Error(), "the replicas of", "nobody knows of any")
+
+		accepting := cfg
+		accepting.CheckLockSyncedSlaves = config.SyncedSlavesOff
+		requireLocks(t, accepting)
+
+		server.Do(t, strings.Fields("ACL SETUSER app "+rights)...)
+		client := fixture.Client(t, cfg, nil)
+		_, err = rlock.New(client, "order").Lock(t.Context())
+		require.NoError(t, err)
+		require.Empty(t, client.Unchecked())
+	}
+	require.EqualValues(t, 1, pair.Replicas()[0].Do(t, "EXISTS", "order").Int())
+}
+
+func TestOpenAcceptsAServerThatLacksINFOAndWAIT(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	for _, rule := range []string{"-wait", "-info", "-info -wait"} {
-		requireLocks(t, asUserWithout(t, server, rule, config.Single(server.URL())))
+	for _, lacked := range []string{"INFO WAIT", "INFO", "WAIT"} { // the ACL forbids the other command
+		proxy := redistest.NewRelay(t, server)
+		proxy.OnRequest(func(cmd []string) redistest.Action {
+			if strings.Contains(lacked, cmd[0]) {
+				return redistest.AnswerError("ERR unknown command '" + cmd[0] + "'")
+			}
+			return redistest.Pass()
+		})
+		requireLocks(t, asUserWithout(t, server, "-info -wait", config.Single(proxy.URL())))
 	}
+}
+
+func TestOpenDemandsOnlyOneOfBothRightsAtALoneServer(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
 	for _, rule := range []string{"-wait", "-info"} {
+		requireLocks(t, asUserWithout(t, server, rule, config.Single(server.URL())))
 		requireLocks(t, asUserWithout(t, server, rule, config.Primary(server.URL())))
 	}
 }
