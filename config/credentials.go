@@ -1,13 +1,13 @@
 package config
 
 import (
+	"encoding/json"
 	"log/slog"
 	"time"
 )
 
-// Credentials are the user and password that Config.Credentials returns. String, GoString and
-// LogValue hide the password. Package encoding/json shows the password, so a JSON log shows it too
-// if you log a struct that contains Credentials.
+// Credentials are the user and password that Config.Credentials returns. String, GoString,
+// LogValue and MarshalJSON hide the password.
 type Credentials struct {
 	// Username is the user. Empty means Config.Username, or the default user of Redis if
 	// Config.Username is empty too.
@@ -33,6 +33,15 @@ func (c Credentials) GoString() string { return c.String() }
 // LogValue returns the user name and the expiry, with "[redacted]" in place of the password.
 func (c Credentials) LogValue() slog.Value {
 	return slog.GroupValue(slog.String("username", c.Username), slog.String("password", redacted(c.Password)), slog.Time("expires", c.Expires))
+}
+
+// MarshalJSON returns the fields, with "[redacted]" in place of the password, so that a JSON log
+// shows no password of a struct that contains Credentials. To store a password, use a type of your
+// own.
+func (c Credentials) MarshalJSON() ([]byte, error) {
+	type fields Credentials // lacks this method
+	c.Password = redacted(c.Password)
+	return json.Marshal(fields(c))
 }
 
 // CredentialsContext describes the server for which the client needs credentials.

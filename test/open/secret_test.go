@@ -64,8 +64,9 @@ func TestLoggedCredentialsShowNoPassword(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	c := config.Credentials{Username: "orders", Password: secret}
-	slog.New(slog.NewJSONHandler(&out, nil)).Info("new token", "value", c, "pointer", &c)
-	require.Contains(t, out.String(), "orders")
+	slog.New(slog.NewJSONHandler(&out, nil)).Info("new token", "value", c, "pointer", &c,
+		"inside", struct{ Login config.Credentials }{c}, "list", []*config.Credentials{&c})
+	require.Equal(t, 4, strings.Count(out.String(), "orders"))
 	require.NotContains(t, out.String(), secret)
 }
 
