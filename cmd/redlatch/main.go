@@ -27,5 +27,6 @@ import (
 )
 
 func main() {
+	cli.HidePasswords()
 	os.Exit(execute(context.Background(), os.Args[1:], cli.ProcessStdio()))
 }

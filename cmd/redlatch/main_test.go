@@ -5,7 +5,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"os"
@@ -32,7 +31,8 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
 		case "tool":
-			os.Exit(execute(context.Background(), os.Args[2:], cli.ProcessStdio()))
+			os.Args = os.Args[1:]
+			main()
 		case "child":
 			os.Exit(runChild(os.Args[2:]))
 		}
