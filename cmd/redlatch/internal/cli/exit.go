@@ -106,6 +106,14 @@ var fieldsToFlags = strings.NewReplacer(
 	"use the same kind", "name the same kind with --kind",
 	"check Database", "check --database, or the database in --redis or --config",
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
+	"with SyncedSlavesOff", "with --synced-slaves-off",
+	"with Config.AllowEviction (--allow-eviction)", "with --allow-eviction",
+	"with Config.AllowEviction", "with --allow-eviction",
+	"RestartDelay lets it", "--restart-delay lets it",
+	"RestartDelay needs", "--restart-delay needs",
+	"leave RestartDelay out", "leave --restart-delay out",
+	"; for one of redsync or redislock see Config.WaitForStringLocks", ", or a lock of redsync or redislock",
+	"if the key is another library's lock, see Config.WaitForStringLocks", "the key may be another library's lock",
 )
 
 // Reword adapts a message of the library to the tool: it drops the prefix "redlatch: ", and names

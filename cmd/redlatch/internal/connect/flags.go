@@ -20,6 +20,7 @@ import (
 type Flags struct {
 	redis                            []string // each element has one or more addresses, separated by commas
 	cluster, primary                 bool
+	syncedSlavesOff                  bool
 	sentinel                         string // the name of the master
 	database                         int
 	username, passwordFile, ca, file string
@@ -45,6 +46,7 @@ func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags.BoolVar(&c.cluster, "cluster", false, "the servers are a cluster; --redis needs only some of its nodes")
 	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis has the addresses of the sentinels")
 	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; a server that hides them is reported")
+	flags.BoolVar(&c.syncedSlavesOff, "synced-slaves-off", false, "do not wait until a replica has a lock; after a failover, the lock can then have two owners")
 	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis; any but 0 turns $"+cli.EnvConfig+" off")
 	flags.StringVar(&c.username, "username", "", "user `name` (default: that of --config); needs a password")
 	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default: the password that --config has for this user, else $"+cli.EnvPassword+")")
@@ -104,6 +106,9 @@ func (c *Flags) configWith(mapper func(string) string, warn func(string)) (confi
 		if cfg.Servers = cfg.Servers.AsPrimary(); cfg.Servers.Mode() != config.ModeMasterSlave {
 			return config.Config{}, cli.Usagef("--primary is for one address that leads to the master; leave it out with a %v topology", cfg.Servers.Mode())
 		}
+	}
+	if c.syncedSlavesOff {
+		cfg.CheckLockSyncedSlaves = config.SyncedSlavesOff
 	}
 	if mapper != nil {
 		cfg.NameMapper = mapper
