@@ -153,7 +153,7 @@ func (f *fleet) start(n int, opts ...periodic.Option) (p *pod) {
 func (f *fleet) startOn(client *redlatch.Client, opts ...periodic.Option) *pod {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	p := &pod{client: client, cancel: cancel}
-	opts = slices.Concat(f.options, opts, []periodic.Option{periodic.WithReport(f.record), periodic.WithClock(f.now)})
+	opts = slices.Concat([]periodic.Option{periodic.WithReport(f.record), periodic.WithClock(f.now)}, f.options, opts)
 	job := periodic.New(client, f.name, f.schedule, opts...)
 	p.run = fixture.Go(f.t, func() error {
 		for {

@@ -288,25 +288,44 @@ func TestRunOutlastsTheLeaseOfItsReservationAlsoInAStall(t *testing.T) {
 	})
 }
 
+// A late release finds the reservation gone, and in a longer outage its lease ends before that.
 func TestReservationThatEndsInAnOutageIsNoLostLock(t *testing.T) {
 	t.Parallel()
 	for how, outage := range outages {
-		for _, every := range []time.Duration{time.Second, time.Minute} {
-			fleetCase(t, fmt.Sprint(how, every), func(t *testing.T, f *fleet) {
-				f.every(every)
-				seen := make(fixture.Events, 10000)
-				f.startOn(f.open(f.config, f.log.Option(), redlatch.WithObserver(seen)))
-				at(-100 * ms)
-				time.AfterFunc(20*time.Second, outage(f))
-				at(50 * time.Second)
-				require.NotEmpty(t, f.runs())
-				for len(seen) > 0 {
-					require.NotEqual(t, redlatch.EventLost, (<-seen).Kind)
-				}
-				require.NotContains(t, f.log.String(), "released before")
-			})
+		for _, c := range []struct{ every, delay time.Duration }{
+			{time.Second, maxDelay}, {5 * time.Second, maxDelay}, {time.Minute, maxDelay}, {time.Minute, time.Second},
+		} {
+			for _, seconds := range []time.Duration{1, 2, 4, 5, 7, 20} {
+				fleetCase(t, fmt.Sprint(how, c.every, c.delay, seconds*time.Second), func(t *testing.T, f *fleet) {
+					f.every(c.every)
+					seen := make(fixture.Events, 10000)
+					p := f.startOn(f.open(f.config, f.log.Option(), redlatch.WithObserver(seen)), periodic.WithMaxDelay(c.delay))
+					at(-100 * ms)
+					time.AfterFunc(seconds*time.Second, outage(f))
+					at(max(c.every, 30*time.Second) + 700*ms)
+					p.stop()
+					require.NotEmpty(t, f.runs())
+					requireOnlyReleases(t, seen)
+					require.NotRegexp(t, "lock was lost|released before|runs twice", f.log.String())
+				})
+			}
 		}
 	}
+}
+
+// requireOnlyReleases checks that each hold has ended with one release, and that none was lost.
+func requireOnlyReleases(t *testing.T, seen fixture.Events) {
+	t.Helper()
+	events := map[redlatch.EventKind]int{}
+	for len(seen) > 0 {
+		e := <-seen
+		require.NotErrorIs(t, e.Err, redlatch.ErrLost, "%v", e)
+		if e.Kind != redlatch.EventAcquired || e.Err == nil {
+			events[e.Kind]++
+		}
+	}
+	require.Zero(t, events[redlatch.EventLost])
+	require.Equal(t, events[redlatch.EventAcquired], events[redlatch.EventReleased])
 }
 
 // The work has returned, and only its release waits for Redis.

@@ -66,9 +66,12 @@ func (o Owner) Past() (past Owner, fresh bool) {
 	return Owner{Client: o.Client, Thread: o.Thread + int64(o.Passes+1)*freshCount}, true
 }
 
+// IsFresh says whether a thread id is in the range of fresh owners, and so is none of a JVM.
+func IsFresh(thread int64) bool { return thread >= firstFresh && thread < firstFresh+freshRange }
+
 // CheckThread refuses thread ids that a fresh owner could have.
 func CheckThread(thread int64) error {
-	if thread >= firstFresh && thread < firstFresh+freshRange {
+	if IsFresh(thread) {
 		return fmt.Errorf("thread id %d is in the range %d … %d, which is reserved for fresh owners; "+
 			"use another one, or leave out WithThreadID if you draw a random id for each call",
 			thread, firstFresh, firstFresh+freshRange-1)

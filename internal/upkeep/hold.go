@@ -107,6 +107,10 @@ func (r *HoldReport) ReportLoss(h Hold, cause error) {
 func (r *HoldReport) reportWithLease(h Hold, loss *event.Event) {
 	resource, _ := h.Resource()
 	s := resource.Session
+	if r.isPlaceholder() {
+		s.Events.Report(r.Event(h, event.Released, loss.Took, nil))
+		return
+	}
 	s.Mu.Lock()
 	loss.Lease = r.Lease
 	loss.Renewed = s.WallTime(r.LeaseSet)
