@@ -13,7 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/flight"
+	"github.com/redlatch/redlatch/internal/intx"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -53,7 +55,7 @@ func request(ctx context.Context, d time.Duration, effect func()) error {
 	return sleep(ctx, d+ms)
 }
 
-func (s *shop) remove(ctx context.Context) error {
+func (s *shop) remove(ctx context.Context, _ string) error {
 	if s.cacheDown.Load() {
 		return errCache
 	}
@@ -129,6 +131,14 @@ func TestChangeRemovesAgainAfterTheLossOfItsLock(t *testing.T) {
 		s.requireNoOldValue(t)
 		require.Positive(t, s.builds.Load())
 	})
+	shopCase(t, "after the caller's deadline", func(t *testing.T, s *shop) {
+		s.takes = 100 * ms
+		time.AfterFunc(20*ms, func() { s.Lose(); s.browse(t.Context(), ms) })
+		err := s.change(within(t, 30*ms))
+		require.ErrorIs(t, err, redlatch.ErrLost)
+		s.requireNoOldValue(t)
+		require.Positive(t, s.builds.Load())
+	})
 	shopCase(t, "and Redis stays away", func(t *testing.T, s *shop) {
 		s.commit = 2 * lease
 		time.AfterFunc(20*ms, s.Down)
@@ -139,8 +149,144 @@ func TestChangeRemovesAgainAfterTheLossOfItsLock(t *testing.T) {
 	})
 }
 
-// Under the key's lock, Do builds at once, and so stores the old row.
-func TestChangeRemovesWhatItsWriteHasRead(t *testing.T) {
+// Redis loses the lock in an outage, so the writer does not learn of the loss. The value stands for
+// the build of a reader that has reconnected sooner.
+func TestChangeWhoseReleaseFailsRemovesAgainOrSaysSo(t *testing.T) {
+	t.Parallel()
+	for _, patience := range []time.Duration{30 * ms, time.Hour} {
+		for away, removes := range map[time.Duration]bool{time.Second: true, 4 * time.Second: true, 25 * time.Second: false} {
+			shopCase(t, fmt.Sprint(patience, away), func(t *testing.T, s *shop) {
+				time.AfterFunc(20*ms, func() { s.Down(); s.Lose() })
+				time.AfterFunc(500*ms, func() { s.cached.Store(1) })
+				time.AfterFunc(away, s.Up)
+				err := s.change(within(t, patience))
+				require.NotErrorIs(t, err, redlatch.ErrNotStarted)
+				require.NotErrorIs(t, err, redlatch.ErrUnreleased)
+				if removes {
+					require.NotContains(t, fmt.Sprint(err), "not removed")
+					s.requireNoOldValue(t)
+				} else {
+					require.ErrorContains(t, err, "the value was not removed after the write")
+				}
+			})
+		}
+	}
+}
+
+func TestChangeGivesRemoveItsKeyTwice(t *testing.T) {
+	t.Parallel()
+	for _, result := range []error{nil, redlatch.ErrLost, redlatch.ErrUnreleased} { // of a lock inside write
+		shopCase(t, result, func(t *testing.T, s *shop) {
+			var keys []string
+			remove := func(_ context.Context, key string) error { keys = append(keys, key); return nil }
+			require.ErrorIs(t, s.writer.Change(t.Context(), "tea", remove, func(context.Context) error { return result }), result)
+			require.Equal(t, []string{"tea", "tea"}, keys)
+		})
+	}
+}
+
+func TestWaitOfChangeHasALimit(t *testing.T) {
+	t.Parallel()
+	for what, c := range map[string]struct {
+		config   config.Config
+		options  []flight.Option
+		deadline time.Duration
+		waits    time.Duration
+	}{
+		"by default":     {waits: timeout + lease},
+		"a short wait":   {options: []flight.Option{flight.WithWait(0)}, waits: timeout + lease},
+		"a long wait":    {options: []flight.Option{flight.WithWait(3 * timeout)}, waits: 3 * timeout},
+		"MaxWait":        {config: config.Config{MaxWait: time.Second}, waits: time.Second},
+		"a far deadline": {deadline: 3 * timeout, waits: 3 * timeout},
+	} {
+		shopCase(t, what, func(t *testing.T, s *shop) {
+			fixture.Take(t, s.writer.Locker(key))
+			g, ctx, began := newGroup(s.Open(c.config), c.options...), t.Context(), time.Now()
+			if c.deadline > 0 {
+				ctx = within(t, c.deadline)
+			}
+			require.ErrorIs(t, g.Change(ctx, key, s.remove, s.write), redlatch.ErrNotStarted)
+			require.InDelta(t, c.waits, time.Since(began), float64(500*ms))
+		})
+	}
+}
+
+// The deadlines do not reach the inner calls, because nothing cancels a write.
+func TestCrosswiseChangesEnd(t *testing.T) {
+	t.Parallel()
+	shopCase(t, "opposite orders", func(t *testing.T, s *shop) {
+		keys, began := []string{"tea", key}, time.Now()
+		watch := time.AfterFunc(3*timeout, func() { s.Lose() }) // ends the test if the waits have no limit
+		defer watch.Stop()
+		failures := together(2, func(i int) error {
+			g := s.readers[i]
+			return g.Change(within(t, time.Second), keys[i], s.remove, func(ctx context.Context) error {
+				time.Sleep(10 * ms)
+				return g.Change(ctx, keys[1-i], s.remove, s.write)
+			})
+		})
+		require.Less(t, time.Since(began), timeout+lease+time.Second)
+		require.NotEmpty(t, failures)
+		require.ErrorIs(t, failures[0], redlatch.ErrNotAcquired)
+		require.NotErrorIs(t, failures[0], redlatch.ErrNotStarted, "the outer write was called")
+		require.NoError(t, s.read(t.Context(), s.writer))
+	})
+}
+
+// Any value can be derived from the row that is being written, also in another group.
+func TestDoBuildsNothingFromUncommittedData(t *testing.T) {
+	t.Parallel()
+	for what, inside := range map[string]func(context.Context, *shop, func(context.Context) error) error{
+		"a write": func(ctx context.Context, s *shop, work func(context.Context) error) error {
+			return s.writer.Change(ctx, key, s.remove, work)
+		},
+		"a transaction": func(ctx context.Context, _ *shop, work func(context.Context) error) error {
+			return work(intx.Mark(ctx))
+		},
+	} {
+		shopCase(t, what, func(t *testing.T, s *shop) {
+			totals, rate := flight.NewGroup[int64](s.Client(), "lock:total:", timeout), newEntry(0)
+			require.NoError(t, rate.read(t.Context(), totals))
+			require.NoError(t, inside(t.Context(), s, func(ctx context.Context) error {
+				began := time.Now()
+				for _, g := range []*group{s.writer, totals} {
+					err := s.read(ctx, g)
+					require.ErrorIs(t, err, redlatch.ErrNotStarted)
+					require.ErrorContains(t, err, "read the database there, or call Do before")
+				}
+				require.Zero(t, time.Since(began))
+				return rate.read(ctx, totals) // as the error advises, Do was called before
+			}))
+			s.requireBuilds(t, 0)
+			require.NoError(t, s.read(t.Context(), s.writer))
+		})
+	}
+}
+
+func TestChangeRefusesATransactionAndAdvisesToRunItInside(t *testing.T) {
+	t.Parallel()
+	shopCase(t, "both orders", func(t *testing.T, s *shop) {
+		transaction := func(ctx context.Context, work func(context.Context) error) error {
+			if err := work(intx.Mark(ctx)); err != nil {
+				return err
+			}
+			return s.write(ctx) // the commit
+		}
+		s.browse(t.Context(), 300*ms)
+		err := transaction(t.Context(), s.change)
+		require.ErrorIs(t, err, redlatch.ErrNotStarted)
+		require.ErrorContains(t, err, "run the transaction inside its write")
+		require.EqualValues(t, 1, s.row.Load())
+
+		require.NoError(t, s.writer.Change(t.Context(), key, s.remove, func(ctx context.Context) error {
+			return transaction(ctx, func(ctx context.Context) error { return sleep(ctx, 50*ms) })
+		}))
+		require.EqualValues(t, 2, s.row.Load())
+		s.requireNoOldValue(t)
+	})
+}
+
+func TestChangeRemovesWhatItsWriteHasStored(t *testing.T) {
 	t.Parallel()
 	for how, end := range map[string]func() error{
 		"success": func() error { return nil },
@@ -150,7 +296,7 @@ func TestChangeRemovesWhatItsWriteHasRead(t *testing.T) {
 		shopCase(t, how, func(t *testing.T, s *shop) {
 			change := func() error {
 				return s.writer.Change(t.Context(), key, s.remove, func(ctx context.Context) error {
-					require.NoError(t, s.read(ctx, s.writer))
+					s.cached.Store(s.row.Load())
 					require.NoError(t, s.write(ctx))
 					return end()
 				})
@@ -168,7 +314,7 @@ func TestChangeRemovesWhatItsWriteHasRead(t *testing.T) {
 
 func TestErrorOfChangeSaysWhetherWriteWasCalled(t *testing.T) {
 	t.Parallel()
-	hangs := func(ctx context.Context) error { return sleep(ctx, time.Hour) }
+	hangs := func(ctx context.Context, _ string) error { return sleep(ctx, time.Hour) }
 	for what, c := range map[string]struct {
 		change func(context.Context, *shop) error
 		cause  error
@@ -200,12 +346,13 @@ func TestChangeRefusesInvalidArguments(t *testing.T) {
 	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
 		client, ctx := server.Client(), t.Context()
 		never := func(context.Context) error { t.Error("a function was called"); return nil }
+		neverRemove := func(ctx context.Context, _ string) error { return never(ctx) }
 		for text, err := range map[string]error{
-			"needs a client":    newGroup(nil).Change(ctx, key, never, never),
+			"needs a client":    newGroup(nil).Change(ctx, key, neverRemove, never),
 			"needs a context":   newGroup(client).Change(ctx, key, nil, never),
-			"two functions":     newGroup(client).Change(ctx, key, never, nil),
-			"is negative":       newGroup(client, flight.WithWait(-1)).Change(ctx, key, never, never),
-			"the name is empty": flight.NewGroup[int](client, "", timeout).Change(ctx, "", never, never),
+			"two functions":     newGroup(client).Change(ctx, key, neverRemove, nil),
+			"is negative":       newGroup(client, flight.WithWait(-1)).Change(ctx, key, neverRemove, never),
+			"the name is empty": flight.NewGroup[int](client, "", timeout).Change(ctx, "", neverRemove, never),
 		} {
 			require.ErrorIs(t, err, redlatch.ErrNotStarted, text)
 			require.ErrorContains(t, err, text)

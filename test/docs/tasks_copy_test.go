@@ -68,8 +68,7 @@ func price(ctx context.Context, prices *flight.Group[string], cache Cache, sku s
 func changePrice(ctx context.Context, prices *flight.Group[string], cache Cache, sku string,
 	update func(context.Context) error,
 ) error {
-	remove := func(ctx context.Context) error { return cache.Delete(ctx, sku) }
-	return prices.Change(ctx, sku, remove, update)
+	return prices.Change(ctx, sku, cache.Delete, update)
 }
 
 type Store interface { // your database
