@@ -1,14 +1,10 @@
 package yamltree
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -43,7 +39,7 @@ func (t *Tree) Documents(text string) ([]Value, *javafile.Fault) {
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 			return roots, nil
 		} else if err != nil {
-			return nil, cmp.Or(tabFault(text), t.syntaxFault(err))
+			return nil, t.syntaxFault(text, err)
 		}
 		if root := t.resolve(Value{node: document.Content[0]}); root.IsMapping() {
 			roots = append(roots, root)
@@ -61,9 +57,7 @@ var (
 	// YAML, because a value cannot start with "@".
 	mavenFirst = regexp.MustCompile(`([:,-][ \t]+|\[)@([\w.-]+@)`)
 	// directive matches lines such as "%YAML 1.2", which Java accepts and the parser does not.
-	directive   = regexp.MustCompile(`(?m)^%(YAML|TAG)[ \t].*`)
-	tabIndent   = regexp.MustCompile(`(?m)^ *\t[ \t]*[^\s#]`)
-	syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
+	directive = regexp.MustCompile(`(?m)^%(YAML|TAG)[ \t].*`)
 
 	// jsonAsYAML replaces what a valid JSON text may have, and the parser refuses. Such a text has
 	// no tab within a string.
@@ -89,35 +83,4 @@ func (t *Tree) prepare(text string) string {
 		}
 		return r
 	}, text)
-}
-
-// syntaxFault returns the fault for an error of the parser. Only the error about an alias has text
-// from the file, which could be a password.
-func (t *Tree) syntaxFault(err error) *javafile.Fault {
-	what := "can't be read"
-	switch m := syntaxError.FindStringSubmatch(err.Error()); {
-	case strings.Contains(err.Error(), "unknown anchor"):
-		what += ` (a value begins with "*", but no anchor above it has that name)`
-	case m == nil:
-	case m[1] == "":
-		what += " (" + m[2] + ")"
-	default: // the parser often names the start of the mapping or text that has the fault
-		what += " at or after line " + m[1] + " (" + m[2] + ")"
-	}
-	allowed := "check the indentation, and put quotes around a value or variable with special characters"
-	if len(t.Unset) > 0 {
-		allowed += ". These variables are not set: " + strings.Join(slices.Sorted(maps.Keys(t.Unset)), ", ")
-	}
-	return javafile.FileFault(what, allowed)
-}
-
-// tabFault returns a fault for the first line that is indented with a tab, or nil. The parser's own
-// error often names the wrong line.
-func tabFault(text string) *javafile.Fault {
-	at := tabIndent.FindStringIndex(text)
-	if at == nil || javafile.IsJSON(text) { // JSON may be indented with tabs
-		return nil
-	}
-	return javafile.FileFault(fmt.Sprintf("is indented with a tab on line %d", 1+strings.Count(text[:at[0]], "\n")),
-		"indent with spaces, because YAML allows no tabs there")
 }
