@@ -100,7 +100,7 @@ func costlyServices() map[string]springtest.Service {
 		"keys in braces":        {"a: {" + repeat("a,", 500_000) + "}\n", text},
 		"items":                 {"a:\n" + repeat("-\n", 500_000), text},
 		"wide merges":           {"b: &b {" + numbered("k%d,", 5000) + "}\nm: {<<: [" + repeat("*b,", 1000) + "]}\n", aliases},
-		"merges of itself":      {"a: &a {<<: [*a, *a, *a]}\n", aliases},
+		"merges of itself":      {"a: &a {<<: [*a, *a, *a]}\n", "lead to themselves"},
 		"merges of a long list": {"l: &l [" + values + "]\nm:\n" + repeat(" <<: *l\n", 1000), aliases},
 		"a long key":            {"b: &b {" + values + "}\n? " + repeat("k", 300_000) + "\n: *b\n", aliases},
 		"many aliases":          {"b: &b {" + numbered("k%d,", 2000) + "}\n" + numbered("k%d: *b\n", 2000), aliases},
@@ -108,7 +108,9 @@ func costlyServices() map[string]springtest.Service {
 	} {
 		all[name] = springtest.Service{Refused: c.cause, Files: application(springHead + c.text)}
 	}
-	all["merges in a redisson.yaml"] = springtest.Service{Refused: aliases, Files: files{"redisson.yaml": "singleServerConfig: &a {<<: [*a, *a, *a]}"}}
+	all["merges in a redisson.yaml"] = springtest.Service{Refused: aliases, Files: files{
+		"redisson.yaml": "b: &b {" + numbered("k%d,", 5000) + "}\nsingleServerConfig: {<<: [" + repeat("*b,", 1000) + "]}",
+	}}
 	return all
 }
 

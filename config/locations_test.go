@@ -42,7 +42,7 @@ func TestFileWithAnEmptyProfileInItsNameIsRead(t *testing.T) {
 // On Windows, these URLs have slashes before the drive.
 func TestFileURLIsFoundWhereverSpringTakesALocation(t *testing.T) {
 	folder := springtest.Service{Files: map[string]string{
-		"redis.yml":     "spring.data.redis: {host: h, database: 3}",
+		"redis.yml":     "spring.data.redis: {host: h, port: 1, database: 3}",
 		"redisson.yaml": "singleServerConfig: {address: 'redis://h:1', database: 3}",
 	}}.Write(t)
 	load := func(text string) (springtest.Meaning, error) {

@@ -58,7 +58,7 @@ func TestMissingOrMistypedProfileIsRefusedIfAnotherProfileMeansOtherLocks(t *tes
 	const (
 		base, ofProd = "single a.test:6379", "single a.test:6379 database=3"
 		refused      = `the profile "prod" is not active, and may mean other servers or another database; ` +
-			`set FileOptions.Profiles with the Java service's profiles, or with "default" if it has none`
+			`set FileOptions.Profiles with the Java service's profiles`
 		spring    = "spring.data.redis.host: a.test\n"
 		micronaut = "redisson.single-server-config.address: redis://a.test:6379\n"
 	)
@@ -106,7 +106,11 @@ func TestMissingOrMistypedProfileIsRefusedIfAnotherProfileMeansOtherLocks(t *tes
 			}
 			got, _, err := s.InGo(s.Write(t))
 			if c.want == refused {
-				require.ErrorContains(t, err, refused)
+				advice := `, or with "default" if it has none`
+				if c.profile != "" {
+					advice = `; if "prd" is right, and has no settings, create the empty file "application-prd.yml"`
+				}
+				require.ErrorContains(t, err, refused+advice)
 				return
 			}
 			require.NoError(t, err)

@@ -42,7 +42,7 @@ type Budget struct {
 type stop struct{ fault *Fault }
 
 // Within runs a load, and returns the fault if the load has ended at a limit. Only such a load may
-// call Spend and AtMost.
+// call Spend, AtMost and End.
 func Within(load func()) (fault *Fault) {
 	defer func() {
 		switch cause := recover().(type) {
@@ -64,17 +64,18 @@ func (b *Budget) Spend(on Purpose, n, price int) {
 	b.spent[on] += work
 	if b.total += work; b.total > MaxWork {
 		most := purposes[slices.Index(b.spent[:], slices.Max(b.spent[:]))]
-		end(fmt.Sprintf("needs more than the limit of %d MiB of work, mostly for %s", MaxWork>>20, most.name), most.wayOut)
+		End(fmt.Sprintf("needs more than the limit of %d MiB of work, mostly for %s", MaxWork>>20, most.name), most.wayOut)
 	}
 }
 
 // AtMost ends the load if the configuration has more of some things than their limit.
 func AtMost(limit, n int, things string) {
 	if n > limit {
-		end("has too many "+things, fmt.Sprintf("use at most %d", limit))
+		End("has too many "+things, fmt.Sprintf("use at most %d", limit))
 	}
 }
 
-func end(what, wayOut string) {
+// End ends the load at a limit. wayOut tells the user what to do.
+func End(what, wayOut string) {
 	panic(stop{&Fault{Field: "the configuration", Value: what, Allowed: wayOut, Sentence: true}})
 }

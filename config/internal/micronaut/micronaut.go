@@ -13,7 +13,10 @@ import (
 	"github.com/redlatch/redlatch/config/internal/redissonyaml"
 )
 
-const prefix = "redisson."
+const (
+	prefix       = "redisson."
+	environments = "micronaut.environments"
+)
 
 var (
 	anyKey = regexp.MustCompile(`(?m)^micronaut[.:]|^redisson(\.|:(?s:.*))[a-z-]+-servers?-config`)
@@ -36,7 +39,7 @@ func Recognises(text string) bool {
 func Read(text string, r *redissonyaml.Reader) {
 	files := r.Files(text)
 	in := files.Start()
-	active := files.ProfilesFor(in.ValueOf("micronaut.environments"))
+	active := files.ProfilesFor(environments, in.ValueOf(environments))
 	if p := in.Get("micronaut.config.files"); p.Text != "" {
 		r.Refuse(p.Position, "names further files of the Java service", "load the one with the settings of Redis, in an environment without this variable")
 	}
@@ -47,7 +50,9 @@ func Read(text string, r *redissonyaml.Reader) {
 			in.Files = append(in.Files, load(files, environment)...)
 		}
 		checkDeduced(files, active)
-		files.NoteUnchosen(active, files.ProfilesIn(filepath.Dir(r.Path)))
+		files.NoteUnchosen(active, files.ProfilesIn(filepath.Dir(r.Path)), func(environment string) string {
+			return files.CreateEmpty("application", environment)
+		})
 	}
 	for _, d := range in.Files {
 		for i := range d.Properties {
@@ -57,6 +62,7 @@ func Read(text string, r *redissonyaml.Reader) {
 	}
 	if !r.Failed() {
 		doubt(files, in, active)
+		r.IfNoOwnFile = properties.MoveAway
 		r.ReadFlat(prefix, in)
 	}
 }

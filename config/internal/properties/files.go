@@ -116,9 +116,10 @@ func Folders(path string) []string {
 }
 
 // ProfilesFor returns the active profiles. They come from Options.Profiles, if that option is set.
-// The next choice is the parameter named, and the last choice is the main file's name. ProfilesFor
-// adds a fault if the main file is specific to an inactive profile.
-func (f Files) ProfilesFor(named []Property) []string {
+// The next choice is the parameter named, which has the values of key, and the last choice is the
+// main file's name. ProfilesFor adds a fault if the main file is specific to an inactive profile.
+func (f Files) ProfilesFor(key string, named []Property) []string {
+	f.NoteActive(key, named)
 	profiles := f.Profiles
 	if len(profiles) == 0 {
 		profiles = Texts(slices.DeleteFunc(named, func(p Property) bool { return !f.Sure(p.Position, p.Unknown) }))
@@ -127,10 +128,10 @@ func (f Files) ProfilesFor(named []Property) []string {
 	own, _ := Application(f.Path)
 	switch {
 	case own == "" || slices.Contains(profiles, own):
-	case len(profiles) == 0:
+	case len(profiles) == 0 && (!f.WithoutProfile || own == NoProfile):
 		return []string{own}
 	default:
-		f.FailIn("", javafile.FileFault("is for "+own+", but the service runs with "+strings.Join(profiles, ","),
+		f.FailIn("", javafile.FileFault("is for "+own+", but the service runs with "+cmp.Or(strings.Join(profiles, ","), "no profile"),
 			"add that profile, or load the application file without a profile in its name"))
 	}
 	return profiles
@@ -151,12 +152,34 @@ func (f Files) ProfilesIn(folders ...string) (profiles []string) {
 // NoProfile is the profile that a user names for a service that runs without a profile.
 const NoProfile = "default"
 
-// NoteUnchosen sets Report.Unchosen, unless one of the chosen profiles has settings or is
-// NoProfile. known lists the profiles that have settings.
-func (f Files) NoteUnchosen(chosen, known []string) {
-	known = slices.Compact(slices.Sorted(slices.Values(known)))
-	javafile.AtMost(javafile.MaxProfiles, len(known), "profiles")
-	if !slices.ContainsFunc(chosen, func(p string) bool { return p == NoProfile || slices.Contains(known, p) }) {
-		f.Unchosen = known
+// NoteActive reports the framework's key for the active profiles. named has the key's values.
+func (f Files) NoteActive(key string, named []Property) {
+	f.ActiveKey = key
+	if len(named) > 0 {
+		f.ActiveBy = named[0].Position
 	}
 }
+
+// NoteUnchosen sets Report.Unchosen, unless one of the chosen profiles has settings, or the user has
+// said that there is none. known lists the profiles that have settings. confirm returns the step
+// that makes a profile known without changing a setting.
+func (f Files) NoteUnchosen(chosen, known []string, confirm func(profile string) string) {
+	known = slices.Compact(slices.Sorted(slices.Values(known)))
+	javafile.AtMost(javafile.MaxProfiles, len(known), "profiles")
+	if f.WithoutProfile || slices.ContainsFunc(chosen, func(p string) bool { return p == NoProfile || slices.Contains(known, p) }) {
+		return
+	}
+	f.Unchosen = known
+	if len(chosen) > 0 {
+		f.IfChosenIsRight = "if " + javafile.Quote(chosen[0]) + " is right, and has no settings, " + confirm(chosen[0])
+	}
+}
+
+// CreateEmpty returns the advice to give a profile an empty file. name is the base name of the
+// service's files, such as "application".
+func (f Files) CreateEmpty(name, profile string) string {
+	return "create the empty file " + javafile.Quote(name+"-"+profile+filepath.Ext(f.Path)) + " beside this one"
+}
+
+// MoveAway is Report.IfNoOwnFile for the frameworks for which no option says who makes the client.
+const MoveAway = "move that file to another folder"

@@ -169,6 +169,18 @@ func (r *resolver) resolve(text string, depth int) string {
 func (r *resolver) replace(name, byDefault string, depth int) string {
 	p, found := LookUp(name, r.in...)
 	switch {
+	case strings.HasSuffix(name, `\`) && byDefault != "", strings.Contains(name, ":"), r.isKey(name, byDefault):
+		r.Unknown = javafile.Unknown{
+			What:   "has a placeholder whose colon may belong to the name of a key",
+			WayOut: "write the value in the place of the placeholder",
+		}
+		return ""
+	case !found && strings.Count(name, ".")+strings.Count(name, "[") > javafile.MaxDepth: // ParseYAML leaves such keys out
+		r.Unknown = javafile.Unknown{
+			What:   fmt.Sprintf("needs a key that is more than %d levels deep", javafile.MaxDepth),
+			WayOut: "write the value in the place of the placeholder",
+		}
+		return ""
 	case found && !p.Known():
 		r.Unknown = javafile.Unknown{What: "needs " + p.String() + ", which " + p.Unknown.What, WayOut: p.Unknown.WayOut}
 		return ""
@@ -179,6 +191,16 @@ func (r *resolver) replace(name, byDefault string, depth int) string {
 	}
 	r.missing = append(r.missing, name)
 	return "${" + name + "}"
+}
+
+// isKey reports whether the name and the default of a placeholder together name a key. Spring looks
+// for that key first.
+func (r *resolver) isKey(name, byDefault string) bool {
+	if byDefault == "" {
+		return false
+	}
+	_, found := LookUp(name+byDefault, r.in...)
+	return found
 }
 
 // splitPlaceholder splits the placeholder at the start of text into its name and its default.

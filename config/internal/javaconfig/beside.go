@@ -1,0 +1,65 @@
+package javaconfig
+
+import (
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/redlatch/redlatch/config/internal/javafile"
+	"github.com/redlatch/redlatch/config/internal/properties"
+	"github.com/redlatch/redlatch/config/internal/redissonyaml"
+)
+
+// topSection matches a section of servers at the top level of a redisson.yaml, or anywhere in JSON.
+var topSection = regexp.MustCompile(`(?m)(^'?|")(single|cluster|sentinel|masterSlave|replicated)Servers?Config["']?\s*:`)
+
+// doubtFilesBeside adds a doubt for each file of Redisson beside the main file that means other
+// locks. No key names such a file, but the service's own code may make its client from the file.
+func (r reading) doubtFilesBeside() {
+	if r.IfNoOwnFile == "" || r.input.Path == "" {
+		return
+	}
+	const load = "if the service's own code makes its Redisson client of that file, load that file"
+	for _, folder := range properties.Folders(r.input.Path) {
+		for _, name := range r.NamesIn(folder) {
+			at := javafile.Position{Key: filepath.Join(folder, name)}
+			switch other, found := r.readBeside(at.Key); {
+			case !found:
+			case r.file.Kind == "":
+				r.Doubt(at, "has settings of Redisson", load)
+			case !r.hasSameLocks(other):
+				r.Doubt(at, "may mean other servers, or another database, name mapper or codec than "+r.file.Section.String(),
+					load+"; else "+r.IfNoOwnFile)
+			}
+		}
+	}
+}
+
+// readBeside reads the file at path, if that is a file of Redisson. Code can name any file, so the
+// content decides. The name decides only for a file that can't be read.
+func (r reading) readBeside(path string) (other reading, found bool) {
+	if !slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(path)) || javafile.Absolute(path) == javafile.Absolute(r.input.Path) {
+		return reading{}, false
+	}
+	loading := r.Empty()
+	in := r.input
+	in.text, _ = loading.Load(path)
+	if loading.Failed() {
+		return reading{Report: loading}, strings.Contains(strings.ToLower(filepath.Base(path)), "redisson")
+	}
+	if !strings.Contains(in.text, "Config") || !topSection.MatchString(in.text) {
+		return reading{}, false
+	}
+	return in.read(ofRedisson), true
+}
+
+// sameServer reports whether two addresses differ only in their scheme, log-in or spelling.
+func sameServer(a, b redissonyaml.Setting[string]) bool {
+	server := func(address string) string {
+		address = strings.TrimPrefix(strings.TrimPrefix(address, "redis://"), "rediss://")
+		address = address[strings.LastIndexByte(address, '@')+1:]
+		return strings.Replace(strings.TrimSuffix(address, ":6379"), "localhost", "127.0.0.1", 1)
+	}
+	return server(a.Value) == server(b.Value)
+}
