@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -78,11 +79,26 @@ func isUnchosen(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "is not active, and may mean other servers")
 }
 
-var namesProfiles = regexp.MustCompile(`(?i)profiles[._:]`)
+// maxUnchosen is the percentage of services that may be refused for their profiles at first. Few
+// generated services have no settings for any active profile.
+const maxUnchosen = 10
+
+var emptyFile = regexp.MustCompile(`create the empty file "([^"]+)"`)
+
+// followAdvice does what an error about an inactive profile says. Neither step changes anything
+// for Java, so Spring's answer still holds.
+func followAdvice(s *service, err error) {
+	if m := emptyFile.FindStringSubmatch(err.Error()); m != nil {
+		s.Files = maps.Clone(s.Files)
+		s.Files[m[1]] = ""
+	} else if strings.Contains(err.Error(), `"default" if it has none`) {
+		s.Profiles = []string{"default"}
+	}
+}
 
 func compare(t *testing.T, r release, services []service) {
 	var named, unnamed counts
-	noStart := 0
+	var noStart, unchosen int
 	for i, inJava := range askSpring(t, r, services) {
 		s := services[i]
 		if inJava.Fails != "" {
@@ -94,21 +110,24 @@ func compare(t *testing.T, r release, services []service) {
 			continue
 		}
 		folder := s.Write(t)
-		err := unnamed.add(t, r, s, folder, inJava.Meaning) // where releases differ, it has to refuse
-		if isUnchosen(err) && len(s.Profiles) == 0 && !namesProfiles.MatchString(fmt.Sprint(s.Files, s.Env)) {
-			s.Profiles = []string{"default"} // as the error advises
-		}
+		_ = unnamed.add(t, r, s, folder, inJava.Meaning) // where releases differ, it has to refuse
 		s.SpringBoot = r.boot
-		err = named.add(t, r, s, folder, inJava.Meaning)
+		if _, _, err := s.InGo(folder); isUnchosen(err) {
+			unchosen++
+			followAdvice(&s, err)
+			folder = s.Write(t)
+		}
+		err := named.add(t, r, s, folder, inJava.Meaning)
 		if isUnchosen(err) {
-			continue // none of the service's profiles has settings, and another profile has other servers
+			t.Errorf("the advice does not end the refusal: %v\n%s", err, show(s.Service))
 		}
 		if err != nil && s.Refused == "" && (!s.written || s.Boot2 || r.prefixMapper) {
 			t.Errorf("an ordinary service is refused: %v\n%s", err, show(s.Service))
 		}
 	}
-	t.Logf("starter %s, %d services; Spring does not start with %d\nwithout options: %v\nwith SpringBoot: %v",
-		r.starter, len(services), noStart, unnamed, named)
+	t.Logf("starter %s, %d services; Spring does not start with %d; %d need the advice on profiles\nwithout options: %v\nwith SpringBoot: %v",
+		r.starter, len(services), noStart, unchosen, unnamed, named)
+	require.LessOrEqual(t, unchosen, 2+len(services)*maxUnchosen/100, "too many services are refused for their profiles")
 }
 
 // add counts one service, and returns the error if Go refuses it.
@@ -173,7 +192,7 @@ func askSpring(t *testing.T, r release, services []service) []answer {
 			name, value, _ := strings.Cut(entry, "=")
 			env[name] = value
 		}
-		if len(s.Profiles) > 0 {
+		if len(s.Profiles) > 0 && !slices.Equal(s.Profiles, []string{"default"}) { // which means none
 			args = append(args, "--spring.profiles.active="+strings.Join(s.Profiles, ","))
 		}
 		folder := "service-" + strconv.Itoa(i)
