@@ -46,6 +46,42 @@ func TestGuardKillsTheWholeJobOfAKilledTool(t *testing.T) {
 	}
 }
 
+func TestGuardKillsAnOrphanThatHasOverwrittenItsEnvironment(t *testing.T) {
+	t.Parallel()
+	// The outer run keeps the terminal open, which would otherwise end the job by SIGHUP. The
+	// neighbour is an orphan of the same group, and younger than the job.
+	const line = `"$0" tool run --redis "$1" inner -- sh -c "$2" "$0" & read go; echo $$; (env -i "$0" child stubborn &); read go`
+	const job = `echo $PPID; (env -i "$0" child stubborn &); exec sleep 1h`
+	run, keyboard := runInTerminal(t, []string{"--", "sh", "-c", line, os.Args[0], redistest.Start(t).URL(), job})
+	inner, program := run.job()
+	fmt.Fprintln(keyboard)
+	_, neighbour := run.job()
+	guard := guardOf(t, inner)
+	require.NoError(t, syscall.Kill(inner, syscall.SIGKILL))
+	fixture.Until(t, func() bool { return stateOf(program)+stateOf(guard) == "" }, "the program or the guard works on")
+	require.NoError(t, syscall.Kill(neighbour, syscall.SIGUSR1))
+	run.lineWith("user defined signal 1")
+}
+
+func TestGuardThatDiesIsReplaced(t *testing.T) {
+	t.Parallel()
+	run := launch(t, with(redistest.Start(t), nil, script(""))...)
+	_, program := run.job()
+	guard := guardOf(t, run.cmd.Process.Pid)
+	for range 3 {
+		dead := guard
+		require.NoError(t, syscall.Kill(dead, syscall.SIGKILL))
+		fixture.Until(t, func() bool {
+			guard = findGuard(t, run.cmd.Process.Pid)
+			return guard != 0 && guard != dead
+		}, "the run has no new guard")
+	}
+	run.notesThat("the guard has died")
+	require.NotEmpty(t, stateOf(program))
+	run.signal(syscall.SIGKILL)
+	fixture.Until(t, func() bool { return stateOf(program)+stateOf(guard) == "" }, "the program or the guard works on")
+}
+
 func TestGuardSparesDaemonsAndTheOtherProgramsOfTheGroup(t *testing.T) {
 	t.Parallel()
 	// The outer run only provides a terminal's group, in which the inner run has a neighbour.
@@ -68,6 +104,13 @@ func TestGuardSparesDaemonsAndTheOtherProgramsOfTheGroup(t *testing.T) {
 
 func guardOf(t *testing.T, run int) int {
 	t.Helper()
+	guard := findGuard(t, run)
+	require.NotZero(t, guard, "the run has no guard")
+	return guard
+}
+
+func findGuard(t *testing.T, run int) int {
+	t.Helper()
 	entries, err := os.ReadDir("/proc")
 	require.NoError(t, err)
 	for _, entry := range entries {
@@ -76,7 +119,6 @@ func guardOf(t *testing.T, run int) int {
 			return pid
 		}
 	}
-	t.Fatal("the run has no guard")
 	return 0
 }
 

@@ -43,11 +43,12 @@
 // Nobody renews the lock while this program is dead or stopped (Ctrl-Z, SIGSTOP). So on Unix, Run
 // starts this program a second time, as a guard in a session of its own, and keeps telling the
 // guard when the hold ends. The guard kills the job shortly before that time, or at once if this
-// program dies. The guard learns of a renewal up to a second late.
+// program dies. The guard learns of a renewal up to a second late. A guard that dies is
+// replaced at once, and after further deaths within 2 s.
 //
 // The guard kills the command's own process group. On Linux, it also kills the command, each
-// process in the job's sessions that has inherited a variable REDLATCH_RUN_…, and their
-// descendants. On other systems, it kills only the command if the command has no group of its own.
+// process in the job's sessions that has inherited the job's mark, and their descendants; see the
+// type mark. On other systems, it kills only the command if the command has no group of its own.
 //
 // # Windows
 //
@@ -68,7 +69,9 @@
 //
 //   - If this program is killed, Linux kills the command before the guard looks. The guard then
 //     misses a child of the command in another session, as under su. Outside the command's own
-//     process group, the guard also misses an orphan that has dropped its environment.
+//     process group, the guard also misses an orphan that has lost both its environment and its
+//     resource limits.
+//   - If this program and its guard are killed together, only the command ends, and only on Linux.
 //   - A signal that does not come through this program, such as Ctrl-C, can end a parent before Run
 //     has looked. A child in another session then counts as a daemon.
 //   - A daemon counts as work if a process of the job adopts orphans, as tini -s does. Run

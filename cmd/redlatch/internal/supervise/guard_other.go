@@ -4,7 +4,9 @@ package supervise
 
 import "os"
 
-func hasVariable(int, string) bool { return false }
+func (mark) passOn() (stop func()) { return func() {} }
+
+func (mark) isOn(int) bool { return false }
 
 func ownProgram() (string, error) { return os.Executable() }
 
