@@ -20,7 +20,11 @@ public class Shop {
                 long count = Long.parseLong(Files.readString(file));
                 Files.writeString(file, Long.toString(count + 1));
             } finally {
-                lock.unlock();
+                try {
+                    lock.unlock();
+                } catch (IllegalMonitorStateException e) {
+                    System.err.println("The lock was lost, so the count may be wrong: " + e);
+                }
             }
         }
         System.out.println("Java has counted 1000 orders");

@@ -121,7 +121,7 @@ var differences = []*difference{
 		what:       "Releasing an expired write lock reports no error.",
 		reason:     "Redisson takes the missing key for a successful release.",
 		before:     "3.44.0",
-		workaround: "In Java, check `isHeldByCurrentThread()` first. Go returns `ErrLost`.",
+		workaround: "In Java, check `isHeldByCurrentThread()` as the work's last step, and call `unlock()` in any case. Go returns `ErrLost`.",
 		topics:     []string{"write: hold counts"},
 		says:       `Expected error with "not held by this owner" in chain but got nil`,
 	},
