@@ -8,6 +8,8 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/intx"
+	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/ref"
 )
 
 // stage is how far a call has got. The last stage decides the result of Run.
@@ -35,6 +37,7 @@ type call[Tx any] struct {
 // transact runs under the lock. ctx is the context of the hold.
 func (c *call[Tx]) transact(ctx context.Context) (err error) {
 	hold := redlatch.HoldOf(ctx)
+	ref.Get(hold).Links().NoteWork(c.work, lifetime.ForWork)
 	admissions, err := admissionsOf(hold)
 	if err != nil {
 		return err
