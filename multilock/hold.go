@@ -68,6 +68,7 @@ func (a *acquisition) newHold(members []member) *hold {
 	}
 	parent := ownership.WithGroup(a.parent, &h.owners)
 	h.ctx = lifetime.NewWorkContext(parent, h)
+	h.links.SetWork(&h.ctx)
 	h.live, h.cancelLive = context.WithCancel(context.WithoutCancel(ownership.WithDefaultOwner(parent, a.owner)))
 	for _, m := range members {
 		h.watch(m)

@@ -1,7 +1,12 @@
 package engine
 
 import (
+	"context"
+	"slices"
+	"strings"
+
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/upkeep"
 )
 
@@ -24,3 +29,19 @@ func (h *Hold) Holder() string { return h.ownerState.owner().String() }
 
 // LeftLocked implements upkeep.Lasting.
 func (h *Hold) LeftLocked() bool { return h.ownerState.mayStillWorkLocked(h.mode()) }
+
+// Contended implements upkeep.Contended.
+func (l *Lock) Contended() (r *session.Resource, variant string) { return &l.Resource, l.Kind.Variant }
+
+// Holders implements upkeep.Contended: it returns the lock's owners, sorted.
+func (l *Lock) Holders(ctx context.Context) ([]string, error) {
+	state, err := session.Call(ctx, l.Session, l.Kind.Inspect(l.Key))
+	var owners []string
+	for field := range state.Fields {
+		if owner := strings.TrimSuffix(field, ":write"); strings.Contains(owner, ":") {
+			owners = append(owners, owner)
+		}
+	}
+	slices.Sort(owners)
+	return slices.Compact(owners), err
+}

@@ -115,8 +115,6 @@ func (r *Recorder) plan(now clock.Instant) map[*topology.Node]*batch {
 	return batches
 }
 
-func (r *Recorder) startBatches(now clock.Instant) { r.start(r.session.Life, r.plan(now)) }
-
 // start sends each batch in the background. The caller must receive the batches from r.sent.
 func (r *Recorder) start(ctx context.Context, batches map[*topology.Node]*batch) {
 	for master, b := range batches {

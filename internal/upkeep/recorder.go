@@ -38,14 +38,17 @@ type HasLasting interface {
 
 // Recorder explains the holds that last. It stores a record beside each of them, which says since
 // when, and by which process and code, the lock is held. It works in rounds, with requests of its
-// own, so no call, renewal or release ever waits for a record.
+// own, so no call, renewal or release ever waits for a record. The rounds also log the locks that
+// look stuck.
 type Recorder struct {
-	session *session.Session
-	process string
-	off     atomic.Bool
+	session  *session.Session
+	off      atomic.Bool
+	suspects suspects
 
 	// Only the goroutine of Run uses the fields below.
 
+	process string
+	late    lateWork
 	records map[string]*record      // by the record's key
 	byHold  map[Lasting]*record     // the records whose holds were live in the latest round
 	busy    map[*topology.Node]bool // the masters with a batch in flight
@@ -57,11 +60,12 @@ func RecorderOf(s *session.Session) *Recorder { return session.PartOf(s, newReco
 
 func newRecorder(s *session.Session) *Recorder {
 	return &Recorder{
-		session: s,
-		records: make(map[string]*record),
-		byHold:  make(map[Lasting]*record),
-		busy:    make(map[*topology.Node]bool),
-		sent:    make(chan *batch),
+		session:  s,
+		suspects: suspects{all: make(map[suspectKey]*suspect)},
+		records:  make(map[string]*record),
+		byHold:   make(map[Lasting]*record),
+		busy:     make(map[*topology.Node]bool),
+		sent:     make(chan *batch),
 	}
 }
 
@@ -115,7 +119,8 @@ func (r *Recorder) round() {
 	for _, seen := range fresh {
 		r.adopt(r.recordOf(seen.hold), seen)
 	}
-	r.startBatches(now)
+	r.start(r.session.Life, r.plan(now))
+	r.suspects.startLooks(r.session, now)
 }
 
 // visit returns the lasting holds that have a record, and those that there is room for.
@@ -128,6 +133,7 @@ func (r *Recorder) visit(now clock.Instant) (known map[*record]sighting, fresh [
 	for _, part := range session.PartsWith[HasLasting](r.session) {
 		part.VisitLasting(now.Add(-recordEvery), func(h Lasting, since, leaseEnd clock.Instant) {
 			seen := sighting{h, h.Links().Whole().Site(), since, leaseEnd}
+			r.late.noteLocked(seen, now)
 			if rec := r.byHold[h]; rec != nil {
 				known[rec] = seen
 			} else if counts[seen.site] < recordsPerSite {
@@ -136,6 +142,7 @@ func (r *Recorder) visit(now clock.Instant) (known map[*record]sighting, fresh [
 			}
 		})
 	}
+	r.late.endRound()
 	return known, fresh
 }
 

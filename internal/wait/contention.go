@@ -21,6 +21,8 @@ type Contention struct {
 	seen  atomic.Bool
 	// call serves all members of the outermost multi-lock, in all rounds.
 	call userCall
+	// obstacle is set only in the outermost multi-lock, by the latest member that has waited in vain.
+	obstacle atomic.Pointer[obstacle]
 
 	mu       sync.Mutex       // guards the rest
 	blame    Blame            // the sum over the members' calls

@@ -1,0 +1,70 @@
+package upkeep
+
+import (
+	"regexp"
+	"sync"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clip"
+	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/lifetime"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// stuckAfter is for how long a lock must look stuck before the log names it. Age alone is no
+// evidence, because a leader holds for days.
+const stuckAfter = 30 * time.Second
+
+// lateWork finds the functions that keep their lock long after their context has ended. Each round
+// calls noteLocked for the lasting holds, and then endRound. The members of a multi-lock count as
+// one hold.
+type lateWork struct {
+	previous, current map[*lifetime.Links]lateness
+}
+
+type lateness struct {
+	noticed clock.Instant // when a round first saw that the context had ended
+	logged  bool
+}
+
+func (w *lateWork) noteLocked(seen sighting, now clock.Instant) {
+	links := seen.hold.Links().Whole()
+	if seen.site.Use == lifetime.ByHand || links.WorkErr() == nil {
+		return
+	}
+	if _, noted := w.current[links]; noted {
+		return
+	}
+	late, known := w.previous[links]
+	if !known {
+		late.noticed = now
+	}
+	if !late.logged && now.Sub(late.noticed) >= stuckAfter {
+		late.logged = true
+		resource, _ := seen.hold.Resource()
+		resource.Session.Events.WarnOfMany("more functions keep their locks after their contexts have ended",
+			"a function keeps its lock long after its context has ended; a dump of this process's goroutines shows where it hangs",
+			"lock", clip.Text(resource.Name), "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
+			"code", seen.site.Code, "error", links.WorkErr(), "next", nextCommand(resource))
+	}
+	if w.current == nil {
+		w.current = make(map[*lifetime.Links]lateness)
+	}
+	w.current[links] = late
+}
+
+func (w *lateWork) endRound() {
+	w.previous = w.current
+	w.current = nil
+}
+
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\w[\w:/@.+=-]{0,95}$`) })
+
+// nextCommand returns the command that shows a stuck lock. People paste it into a shell, so it
+// contains the key only if that needs no quotes.
+func nextCommand(r *session.Resource) string {
+	if plainWord().MatchString(r.Key) {
+		return "redlatch inspect " + r.Key
+	}
+	return "redlatch ls --sort held"
+}
