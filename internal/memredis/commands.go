@@ -207,6 +207,7 @@ func flushall(s *Server, _ []string) any {
 	for key := range s.keys {
 		s.remove(key)
 	}
+	s.announceFlush()
 	return ok
 }
 

@@ -43,6 +43,7 @@ type Server struct {
 	changed  []string // keys that the running command has written
 	scripts  map[string]string
 	channels [2]map[string][]*Session // subscribers of plain and of sharded channels
+	tracking []*Session               // the connections that are told of flushes
 
 	replica            bool        // it copies a master, and refuses to write
 	master             string      // the address of that master

@@ -82,6 +82,7 @@ func (c *Session) Close() {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
 	c.closed = true
+	c.stopTracking()
 	for kind, channels := range c.subscribed {
 		for _, channel := range slices.Clone(channels) {
 			c.leave(kind, channel)
@@ -180,9 +181,36 @@ func hello(c *Session, args []string) any {
 	}
 }
 
-// client is the command CLIENT: a client may say what it is.
-func client(_ *Session, args []string) any {
+func (c *Session) stopTracking() {
+	c.server.tracking = slices.DeleteFunc(c.server.tracking, func(other *Session) bool { return other == c })
+}
+
+// AnnounceFlush acts like the flush of another database: it tells the clients, and no key goes.
+func (s *Server) AnnounceFlush() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.announceFlush()
+}
+
+// announceFlush tells the connections with CLIENT TRACKING that all keys may have changed.
+func (s *Server) announceFlush() {
+	for _, c := range s.tracking {
+		if c.version == 3 {
+			c.reply(push{"invalidate", nil})
+		}
+	}
+}
+
+// client is the command CLIENT: a client may say what it is, and ask to be told of flushes.
+func client(c *Session, args []string) any {
 	switch strings.ToLower(args[0]) {
+	case "tracking":
+		if !strings.EqualFold(strings.Join(args[1:], " "), "on optin") { // other modes track keys
+			return failure("ERR syntax error")
+		}
+		c.stopTracking()
+		c.server.tracking = append(c.server.tracking, c)
+		return ok
 	case "setinfo", "setname", "no-touch", "no-evict":
 		return ok
 	case "id":

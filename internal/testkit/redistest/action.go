@@ -55,6 +55,10 @@ func AnswerText(text string) Action {
 	return Action{kind: answerKind, answer: "$" + strconv.Itoa(len(text)) + "\r\n" + text + "\r\n"}
 }
 
+// AnswerRESP does not send the command and answers it with raw bytes, which can be any number of
+// replies.
+func AnswerRESP(replies string) Action { return Action{kind: answerKind, answer: replies} }
+
 // HoldReply sends the command on, and keeps its reply, and all that comes behind it, from the
 // client until the channel is closed.
 func HoldReply(until <-chan struct{}) Action { return Action{kind: holdReplyKind, until: until} }
@@ -143,4 +147,15 @@ func awaitTrap(t testing.TB, c <-chan struct{}, complaint string) {
 // AnswerErrorAndCut is like AnswerError, and then closes the connection.
 func AnswerErrorAndCut(message string) Action {
 	return Action{kind: cutRequestKind, answer: "-" + message + "\r\n"}
+}
+
+// TellEvictionPolicy makes the server seem to have a memory limit and this maxmemory-policy. It
+// replaces the hook of OnRequest.
+func (r *Relay) TellEvictionPolicy(policy string) {
+	r.OnRequest(func(cmd []string) Action {
+		if Sends("INFO", "memory")(cmd) {
+			return AnswerText("# Memory\r\nmaxmemory:1073741824\r\nmaxmemory_policy:" + policy + "\r\n")
+		}
+		return Pass()
+	})
 }
