@@ -19,6 +19,8 @@
 // which of the two commands was refused. After a wrong guess, each request gets its neighbour's
 // reply, and may take another request's grant for its own.
 //
+// The shared connection also gets the server's announcements of flushes (flush.go).
+//
 // # In-flight slots
 //
 // A request needs one of its connection's in-flight slots. Some slots are reserved for requests

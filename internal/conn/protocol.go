@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/redlatch/redlatch/internal/reply"
 )
 
 var errUnexpectedReply = errors.New("the server sent a reply that nobody asked for")
@@ -15,11 +17,13 @@ var errUnexpectedReply = errors.New("the server sent a reply that nobody asked f
 type protocol struct {
 	written commandReader // used only by the writing goroutine
 	read    scanner       // used only by the reading goroutine
-	resp3   bool          // the server uses RESP3; used only by the reading goroutine
 
 	mu         sync.Mutex // guards the rest
 	expected   []commandKind
+	last       commandKind // of the command that was sent last
+	resp3      bool        // the server uses RESP3
 	subscribed bool
+	flushed    func() // called for each announcement of a flush; may be nil
 	stopwatch  stopwatch
 }
 
@@ -27,24 +31,53 @@ type protocol struct {
 type commandKind byte
 
 const (
-	ordinary    commandKind = iota
-	subscribe               // gets a push message as confirmation, or an error
-	unsubscribe             // may get an error; rueidis always sends PING after it
-	pong                    // the PING after an UNSUBSCRIBE that got an error
+	ordinary      commandKind = iota
+	subscribe                 // gets a push message as confirmation, or an error
+	unsubscribe               // may get an error; rueidis always sends PING after it
+	pong                      // the PING after an UNSUBSCRIBE that got an error
+	tracking                  // CLIENT TRACKING, which gets OK or an error
+	afterTracking             // the PING that WatchFlushes sends next
 )
+
+// onFlush sets the function that is called, with p.mu held, when the server announces a flush.
+func (p *protocol) onFlush(flushed func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.flushed = flushed
+}
+
+// awaitsTracking reports whether the next reply is that of CLIENT TRACKING.
+func (p *protocol) awaitsTracking() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.expected) > 0 && p.expected[0] == tracking
+}
+
+func (p *protocol) usesRESP3() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.resp3
+}
 
 // sent records the commands in the outgoing bytes b, and returns how many commands await a reply.
 func (p *protocol) sent(b []byte) (open int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.written.read(b, func(word []byte) {
+	p.written.read(b, func(name []byte) {
 		r := ordinary
-		switch string(word) {
+		switch string(name) {
 		case "SUBSCRIBE", "SSUBSCRIBE", "PSUBSCRIBE":
 			r, p.subscribed = subscribe, true
 		case "UNSUBSCRIBE", "SUNSUBSCRIBE":
 			r = unsubscribe
+		case "CLIENT TRACKING":
+			r = tracking
+		case "PING":
+			if p.last == tracking {
+				r = afterTracking
+			}
 		}
+		p.last = r
 		p.expected = append(p.expected, r)
 	})
 	return len(p.expected)
@@ -56,32 +89,43 @@ func (p *protocol) awaitsReply() bool {
 	return len(p.expected) > 0
 }
 
-// commandReader extracts the command names from the bytes that rueidis writes.
+// commandReader extracts the command names from the bytes that rueidis writes. The name of a
+// CLIENT command has two words.
 type commandReader struct {
 	prefix    byte   // the type of the last header line: * for a command, $ for one of its words
 	number    int    // the number in an incomplete header line, as read so far
 	remaining int    // the unread bytes of the current word, including its CRLF
-	first     bool   // the current word is the command name
-	word      []byte // the command name, as read so far
+	words     int    // how many words of the current command have not begun yet
+	inName    bool   // the current word belongs to the command name
+	name      []byte // the command name, as read so far
 }
 
 // read consumes b, and calls command with the name of each command in it.
-func (r *commandReader) read(b []byte, command func(word []byte)) {
+func (r *commandReader) read(b []byte, command func(name []byte)) {
 	for len(b) > 0 {
 		if r.remaining > 0 {
 			part := b[:min(r.remaining, len(b))]
 			r.remaining, b = r.remaining-len(part), b[len(part):]
-			if r.first {
-				r.word = append(r.word, part...)
+			if r.inName {
+				r.name = append(r.name, part...)
 			}
-			if r.first && r.remaining == 0 {
-				command(bytes.TrimSuffix(r.word, []byte("\r\n")))
-				r.first, r.word = false, r.word[:0]
+			if r.inName && r.remaining == 0 {
+				r.endWordOfName(command)
 			}
 			continue
 		}
 		b = r.readLine(b)
 	}
+}
+
+func (r *commandReader) endWordOfName(command func(name []byte)) {
+	r.name = bytes.TrimSuffix(r.name, []byte("\r\n"))
+	if string(r.name) == "CLIENT" && r.words > 0 {
+		r.name = append(r.name, ' ')
+		return
+	}
+	command(r.name)
+	r.inName, r.name = false, r.name[:0]
 }
 
 // readLine consumes a header line such as "*3" or "$5", and returns the rest of b.
@@ -94,8 +138,9 @@ func (r *commandReader) readLine(b []byte) []byte {
 		case '\r':
 		case '\n':
 			if r.prefix == '*' {
-				r.first = true
+				r.inName, r.words = true, number
 			} else {
+				r.words--
 				r.remaining = number + len("\r\n")
 			}
 			return b[i+1:]
@@ -119,6 +164,9 @@ func (p *protocol) matchReply(kind byte, head []byte) error {
 	defer p.mu.Unlock()
 	confirmed := false
 	if p.isPush(kind, head) {
+		if string(head) == "invalidate" && p.flushed != nil { // no key is tracked, so it is about all
+			p.flushed()
+		}
 		if confirmed = slices.Contains([]string{"subscribe", "ssubscribe", "psubscribe"}, string(head)); !confirmed {
 			return nil
 		}
@@ -158,8 +206,23 @@ func (r commandKind) accepts(kind byte, head []byte, confirmed bool) bool {
 		return !confirmed && (kind != '-' || !bytes.HasPrefix(head, []byte("BUSY")))
 	case pong:
 		return !confirmed && isPong(kind, head)
+	case tracking, afterTracking:
+		return r.acceptsAroundTracking(kind, head)
 	default:
 		return !confirmed
+	}
+}
+
+// acceptsAroundTracking tells the replies to CLIENT TRACKING and to its PING apart, so that a
+// missing or a second reply reaches no other request. Only a passing state refuses both alike.
+func (r commandKind) acceptsAroundTracking(kind byte, head []byte) bool {
+	switch {
+	case kind == '-' && reply.Said(string(head)).Temporary():
+		return true
+	case r == afterTracking:
+		return isPong(kind, head)
+	default:
+		return string(head) == "OK" || kind == '-' && !isPong(kind, head)
 	}
 }
 

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,9 @@ type Server struct {
 	retries       chan struct{} // semaphore: each element is a waiter's retry in flight
 
 	dismissal atomic.Pointer[dismissal] // the signal that the next Dismiss will send
+
+	flushesMu sync.Mutex // guards flushes
+	flushes   Flushes
 
 	lookups  lookupWatch
 	vanished func()

@@ -41,6 +41,9 @@ func (i Info) ReplicaOf() (master string, is bool) {
 	return net.JoinHostPort(i.Field("master_host"), i.Field("master_port")), i.Field("role") == "slave"
 }
 
+// TellsEvictionPolicy reports whether the text has the server's maxmemory-policy.
+func (i Info) TellsEvictionPolicy() bool { return i.Field("maxmemory_policy") != "" }
+
 // EvictionPolicy returns the maxmemory-policy of a server that deletes keys when its memory is
 // full, and otherwise "". Each such policy can delete a held lock, because lock keys have a TTL. A
 // server that hides its policy is assumed not to evict, and a server that hides its limit to have

@@ -38,15 +38,15 @@ var serverRules = []rule{
 	},
 	{
 		"servers: the pause counts from the end of loading", "internal/topology/restart_delay.go",
-		"serves != nil &&", "!OUT && serves != nil &&",
+		"serves != nil && serves", "!OUT && serves != nil && serves",
 	},
 	{
 		"servers: the pause counts from the end of an outage", "internal/topology/restart_delay.go",
 		"&& old.dialFailed.Load()", "&& !OUT && old.dialFailed.Load()",
 	},
 	{
-		"servers: holds are checked at the end of loading", "internal/session/reconnect.go",
-		"|| hasLoaded {", "|| !OUT && hasLoaded {",
+		"servers: holds are checked at the end of loading", "internal/session/master_watch.go",
+		"|| hasStarted:", "|| !OUT && hasStarted:",
 	},
 	{
 		"servers: a new client pauses for a recent silence", "internal/replication/missing_replicas.go",

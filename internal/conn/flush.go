@@ -1,0 +1,76 @@
+package conn
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"time"
+)
+
+// ErrRESP2 means that a connection uses RESP2, in which a server sends nothing of its own accord.
+var ErrRESP2 = errors.New("the connection uses RESP2")
+
+// WatchFlushes asks the server to announce each FLUSHDB and FLUSHALL on this shared connection. The
+// error is nil if the server agrees. With OPTIN the server tracks no key, so it sends nothing else.
+//
+// Proxies treat CLIENT TRACKING in many ways. The PING behind it shows whether the command has got
+// exactly one reply, and protocol ends the connection otherwise. WatchFlushes also ends a
+// connection that has stopped at this command, so that other requests can be repeated in time.
+func (c *Conn) WatchFlushes(ctx context.Context) error {
+	if !c.wire.protocol.usesRESP3() {
+		return ErrRESP2
+	}
+	awaited, cancel := context.WithCancel(AsUrgent(c.connector.server.life))
+	defer cancel()
+	defer time.AfterFunc(c.connector.maxSilence/8, func() { c.closeIfStuck(awaited) }).Stop()
+	replies := c.DoMulti(AsUrgent(ctx), c.B().ClientTracking().On().Optin().Build(), c.B().Ping().Build())
+	if err := replies[1].NonRedisError(); err != nil {
+		return err
+	}
+	return replies[0].Error()
+}
+
+// closeIfStuck closes the connection if it falls silent at CLIENT TRACKING, while the server replies
+// on a new connection. It returns when awaited ends.
+func (c *Conn) closeIfStuck(awaited context.Context) {
+	for c.affordsSecondDial() {
+		next := c.wire.protocol.awaitsTracking()
+		if next {
+			c.wire.health.noteSent(false) // replies to earlier requests have ended the count of silence
+		}
+		if next && c.wire.health.untilSilent(c.connector.allowedSilence(c)) <= 0 {
+			c.closeIfSilent(awaited)
+			return
+		}
+		if !Sleep(awaited, c.connector.maxSilence/8) {
+			return
+		}
+	}
+}
+
+// affordsSecondDial is false where a whole fleet's TLS handshakes may be why the reply is late.
+func (c *Conn) affordsSecondDial() bool {
+	s := c.connector.server
+	_, encrypted := c.wire.Conn.(*tls.Conn)
+	return !encrypted || s.Connections() == 1 && !s.SlowHandshakes.Active()
+}
+
+// Flushes says how often and when a server has announced a flush. Redis does not name the database.
+type Flushes struct {
+	Count  int64
+	Latest time.Time
+}
+
+// Flushes returns the flushes that the server has announced so far. Each of them requests a probe.
+func (s *Server) Flushes() Flushes {
+	s.flushesMu.Lock()
+	defer s.flushesMu.Unlock()
+	return s.flushes
+}
+
+func (s *Server) noteFlush() {
+	s.flushesMu.Lock()
+	s.flushes = Flushes{Count: s.flushes.Count + 1, Latest: time.Now()}
+	s.flushesMu.Unlock()
+	s.RequestProbe()
+}

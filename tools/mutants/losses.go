@@ -1,0 +1,75 @@
+package main
+
+import "maps"
+
+// These are the rules by which holders learn soon that a server has lost their locks.
+var lossRules = []rule{
+	{
+		"losses: a failed dial leads to a look for a restart", "internal/topology/dial.go",
+		"case n.findsRestart(life, d):", "case !OUT && n.findsRestart(life, d):",
+	},
+	{
+		"losses: a closed port is a restart without INFO", "internal/topology/restart_delay.go",
+		"return n.restart.portClosed.Load()", "return !OUT && n.restart.portClosed.Load()",
+	},
+	{
+		"losses: a new process is a restart", "internal/topology/restart_delay.go",
+		"return id.Started.After(*ranAt)", "return !OUT && id.Started.After(*ranAt)",
+	},
+	{
+		"losses: the pause covers a cluster's start", "internal/topology/restart_delay.go",
+		"if t.cluster != nil {", "if !OUT && t.cluster != nil {",
+	},
+	{
+		"losses: holds are checked when a cluster's master serves keys", "internal/session/master_watch.go",
+		"|| n.RefusesKeys()", "|| !OUT && n.RefusesKeys()",
+	},
+	{
+		"losses: a holder redials a closed port quickly", "internal/session/master_watch.go",
+		"if hasHolds &&", "if !OUT && hasHolds &&",
+	},
+	{
+		"losses: a flush has the holds checked", "internal/conn/protocol.go",
+		"&& p.flushed != nil", "&& !OUT && p.flushed != nil",
+	},
+	{
+		"losses: each new connection asks for flushes", "internal/session/master_watch.go",
+		"\tn.WatchFlushes()\n\tif loading {", "if !OUT {\nn.WatchFlushes()\n}\nif loading {",
+	},
+	{
+		"losses: a flush soon after another is not forgotten", "internal/session/master_watch.go",
+		"w.probeIn(time.Until(w.nextFlushCheck))", "if !OUT {\nw.probeIn(time.Until(w.nextFlushCheck))\n}",
+	},
+	{
+		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",
+		"return r.acceptsAroundTracking(kind, head)", "return OUT || r.acceptsAroundTracking(kind, head)",
+	},
+	{
+		"losses: eviction that begins later is found", "internal/topology/memory.go",
+		"if n.Server.Current() == nil ||", "if OUT || n.Server.Current() == nil ||",
+	},
+	{
+		"losses: Open checks each master", "internal/session/check.go",
+		"r.Unconfirmable); err != nil {", "r.Unconfirmable); OUT || err != nil {",
+	},
+}
+
+var lossGuards = map[string]struct{ folder, test string }{
+	"losses: a failed dial leads to a look for a restart":           {"test/failover", "TestRestart_TellsTheHoldersFirstWhereNoIDShowsIt"},
+	"losses: a closed port is a restart without INFO":               {"test/failover", "TestRestart_TellsTheHoldersFirstWhereNoIDShowsIt"},
+	"losses: a new process is a restart":                            {"test/failover", "TestRestart_TellsTheHoldersFirstWhereNoIDShowsIt"},
+	"losses: the pause covers a cluster's start":                    {"test/failover", "TestRestart_TellsTheHoldersFirstWhereNoIDShowsIt"},
+	"losses: holds are checked when a cluster's master serves keys": {"test/failover", "TestRestart_HolderAsksAsSoonAsAClustersMasterServesKeys"},
+	"losses: a holder redials a closed port quickly":                {"test/failover", "TestRestart_HoldersNoticeSoonAfterThePortOpens"},
+	"losses: a flush has the holds checked":                         {"test/faults", "TestFlushEndsTheHoldsOfItsMasterAtOnce"},
+	"losses: each new connection asks for flushes":                  {"test/faults", "TestFlushEndsTheHoldsOfItsMasterAtOnce"},
+	"losses: a flush soon after another is not forgotten":           {"test/faults", "TestFlushesThatKeepComingCostOneCheckASecondAndHideNoLoss"},
+	"losses: the replies around CLIENT TRACKING are checked":        {"test/faults", "TestProxyThatDislikesTrackingCostsNoCallAndIsAskedOnce"},
+	"losses: eviction that begins later is found":                   {"test/open", "TestEvictionThatBeginsLaterShowsWhileItLasts"},
+	"losses: Open checks each master":                               {"test/open", "TestOpenRefusesAClusterOfWhichAnyMasterEvicts"},
+}
+
+func init() {
+	rules = append(rules, lossRules...)
+	maps.Copy(guards, lossGuards)
+}
