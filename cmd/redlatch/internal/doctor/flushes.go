@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"context"
+
+	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
+	"github.com/redlatch/redlatch/internal/topology"
+)
+
+// checkFlushes says whether the master tells clients of FLUSHDB and FLUSHALL. Only a missing right
+// is a warning, because nobody can grant a command that a server or a proxy lacks.
+func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
+	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL a lock can have two owners until its next renewal, " +
+		"or until its fixed lease ends: "
+	switch err := s.Topology.ProbeFlushes(ctx, n); {
+	case err == nil:
+		return []Finding{{Level: Fine, Text: "Flushes are announced, so Go holders learn of FLUSHDB and FLUSHALL at once."}}
+	case commandForbidden(err):
+		return []Finding{{
+			Level: Warning, Text: unannounced + "the user may not run CLIENT TRACKING.",
+			Advice: "Add +client|tracking to the user's ACL rule, and restart the Go services.",
+		}}
+	default:
+		return []Finding{{Level: Fine, Text: unannounced + "CLIENT TRACKING does not work here (" + err.Error() + ")."}}
+	}
+}
