@@ -29,8 +29,8 @@
 //   - On MySQL and MariaDB, a deadlock ends the transaction. Work that ignores that error goes on
 //     outside the transaction. Statements such as TRUNCATE commit what came before them.
 //   - A statement that hangs can keep its rows until the database ends it, and so can a process
-//     that is paused. So set [the database's timeouts].
+//     that is paused. So set the database's [timeouts].
 //   - A lock that the work itself takes is released before the commit. Give Run a multi-lock.
 //
-// [the database's timeouts]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md#a-paused-holder-keeps-the-row
+// [timeouts]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md
 package sqltx

@@ -37,7 +37,7 @@
 //     that savepoint, and the nested transactions of GORM and pgx are savepoints.
 //  4. Begin and commit with context.WithoutCancel(ctx). When its context ends, a driver returns
 //     from Commit at once, although the COMMIT is on its way.
-//  5. Let the result of Commit decide. redlatch.Run can return ErrLost after a commit has succeeded.
+//  5. Let the result of Commit decide. redlatch.Run can return ErrLost after a successful commit.
 //     After a failed Commit, the data may have changed.
 //  6. One lock has one fence. A fence in a row does not stop a holder that checks another table.
 //
