@@ -165,7 +165,7 @@ bench-maintenance: ## compare with Redisson during work on the servers; writes t
 bench-features: ## what each feature, command of the tool and SQL gate costs, small and ten times larger; ARGS skip the gates
 	@scripts/setup.sh go redis $(if $(ARGS),,postgres mariadb)
 	@go -C bench run ./features $(ARGS)
-	@$(if $(ARGS),,go -C test/thirdparty test -tags extras -run '^$$' -bench Gates -benchtime 200x ./databases)
+	@$(if $(ARGS),,go -C test/thirdparty test -tags extras -run '^$$' -bench 'Gates|Transaction' -benchtime 200x ./databases)
 
 bench-page: ## write docs/benchmarks.md again from the raw results; measures nothing
 	@for program in compare fleet cluster; do go -C bench run ./$$program -render ../docs; done
