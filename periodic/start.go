@@ -21,21 +21,28 @@ const skipped = 0
 const skipWarning = "a job skips the due time before its start, because another program may have done that run; " +
 	"WithMaxDelay makes such a run up"
 
-// checkPrevious gives up the first attempt if it needs a mark of the previous due time, and Redis
-// has none.
+// markLateStart marks a due time as skipped if its delay was over at the start. Otherwise a deploy
+// across a new job's first due time would lose that run. A failure costs no more than that.
+func (o *occurrence) markLateStart(ctx context.Context) {
+	if !o.unproven || o.state == stateDue || o.isLast {
+		return
+	}
+	if set, err := o.job.hasMark(ctx, o.due); err == nil && !set {
+		_ = o.setMark(ctx, skipped)
+	}
+}
+
+// checkPrevious gives up the first attempt of an unproven run, unless Redis has a mark of the due
+// time before.
 func (o *occurrence) checkPrevious(ctx context.Context) error {
-	if o.previous.IsZero() || o.state != stateDue {
+	if !o.unproven || o.state != stateDue {
 		return nil
 	}
 	j := o.job
-	for _, mark := range []*rlock.Lock{j.mark(o.previous, j.attempts), j.numberedMark(o.previous, 1), j.numberedMark(o.previous, skipped)} {
-		switch set, err := mark.IsLocked(ctx); {
-		case err != nil:
-			return err
-		case set:
-			o.previous = time.Time{}
-			return nil
-		}
+	known, err := j.hasMark(ctx, latest(j.schedule, o.due.Add(-lookBack), o.due.Add(-time.Nanosecond)))
+	if known || err != nil {
+		o.unproven = !known
+		return err
 	}
 	o.miss()
 	loggedByAnother := errors.Is(o.setMark(ctx, skipped), redlatch.ErrNotAcquired)
@@ -44,4 +51,18 @@ func (o *occurrence) checkPrevious(ctx context.Context) error {
 		j.warn(skipWarning, "due", o.due)
 	}
 	return nil
+}
+
+// hasMark reports whether Redis has any mark of due. The zero time counts as marked, because no
+// program has had the job before the schedule's first time.
+func (j *Job) hasMark(ctx context.Context, due time.Time) (bool, error) {
+	if due.IsZero() {
+		return true, nil
+	}
+	for _, mark := range []*rlock.Lock{j.mark(due, j.attempts), j.numberedMark(due, 1), j.numberedMark(due, skipped)} {
+		if set, err := mark.IsLocked(ctx); set || err != nil {
+			return set, err
+		}
+	}
+	return false, nil
 }

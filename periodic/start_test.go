@@ -63,6 +63,7 @@ func TestStartMakesARunUpOnlyAfterAMarkOfTheDueTimeBefore(t *testing.T) {
 		"a new job":                      {[]string{"1h1m", "1h2m"}, nil, []string{"01:00"}},
 		"a deploy after a run":           {[]string{"59m50s", "1h2m"}, []string{"01:00"}, nil},
 		"a deploy across a due time":     {[]string{"59m50s", "2h1m"}, []string{"01:00", "02:00"}, nil},
+		"a deploy across the first":      {[]string{"30m", "1h1m"}, []string{"01:00"}, nil},
 		"a deploy that ends just within": {[]string{"59m50s", "2h9m59s"}, []string{"01:00", "02:00"}, nil},
 		"two due times without a pod":    {[]string{"59m50s", "3h1m"}, []string{"01:00"}, []string{"03:00"}},
 		"a pod that is always late":      {[]string{"1h1m", "2h1m", "3h1m"}, []string{"02:00", "03:00"}, []string{"01:00"}},
@@ -78,6 +79,15 @@ func TestStartMakesARunUpOnlyAfterAMarkOfTheDueTimeBefore(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestDeployBetweenTwoDueTimesLeavesNoFurtherMark(t *testing.T) {
+	t.Parallel()
+	defaultCase(t, "after a run", func(t *testing.T, f *fleet) {
+		f.lives("59m50s")
+		f.lives("1h30m")
+		require.Equal(t, []string{name + ":2000-01-01T01:00:00Z"}, f.Keys())
+	})
 }
 
 func TestSkipOfTheLastDueTimeIsLogged(t *testing.T) {

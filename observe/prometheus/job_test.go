@@ -19,6 +19,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/periodic"
 	"github.com/redlatch/redlatch/redlatchtest"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 // reportWithGauge has the manual's recipe word for word.
@@ -51,6 +52,7 @@ func TestGaugeOfTheManualHasOnlyItsOwnSuccesses(t *testing.T) {
 				time.Sleep(10*time.Minute - 10*time.Second) // after midnight, just within the delay
 				server := redlatchtest.New(t)
 				clients := []*redlatch.Client{server.Client(), server.Client()}
+				redlatchtest.Hold(t, rlock.New(server.Java(), "lock:job:report:1999-12-31T00:00:00Z")) // the last run's mark
 				if c.redisDown {
 					server.Down()
 				}
