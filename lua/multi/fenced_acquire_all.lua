@@ -19,14 +19,14 @@
 -- counters. It ignores the message 2, which the script publishes to count subscribers.
 
 local lease, owner, waits, commands = ARGV[1], ARGV[2], ARGV[3] == '1', ARGV[4]
-local lockKeys, idle = #KEYS - tonumber(ARGV[5]), ARGV[6]
+local lockKeys, idleAfter = #KEYS - tonumber(ARGV[5]), ARGV[6]
 
 --- @include multi/fragments/check_all.lua
 -- Runs nextToken, which expects its counter as the second key.
 local function nextTokenOf(counter)
     local KEYS = {[2] = counter}
     --- @include fragments/next_token.lua
-    return nextToken(idle)
+    return nextToken(idleAfter)
 end
 
 local granted = {-1}
