@@ -111,7 +111,7 @@ func TestTokenIdleAfter_LeavesNoKeyAndTakesNoToken(t *testing.T) {
 		time.Sleep(time.Minute - time.Second)
 		require.EqualValues(t, 1, server.Do(t, "EXISTS", tokenKey).Int())
 		time.Sleep(2 * time.Second)
-		require.Equal(t, []string{name}, server.Snapshot(t).Keys())
+		require.Equal(t, []string{name}, fixture.Locks(server.Snapshot(t).Keys()))
 
 		require.NoError(t, hold.Extend(t.Context(), time.Minute))
 		require.Equal(t, token, hold.Token())
