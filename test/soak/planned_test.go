@@ -15,7 +15,7 @@ import (
 // planned is the work of operators. None of it may lose data, so nothing is excused after it.
 var planned = map[string][]fault{
 	"lone":   {{begin: (*nemesis).restart}},
-	"single": {{begin: (*nemesis).restart}},
+	"single": {{begin: (*nemesis).restart, hidesReplica: true}},
 	"sentinel": {
 		{begin: (*nemesis).failOverWithoutJava},
 		{begin: (*nemesis).pauseAndFailOver},

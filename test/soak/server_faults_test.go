@@ -17,7 +17,7 @@ import (
 // onServers are the faults of servers on each topology.
 var onServers = map[string][]fault{
 	"lone":   onOneAddress,
-	"single": append([]fault{{begin: (*nemesis).freezeReplica}}, onOneAddress...),
+	"single": append([]fault{{begin: (*nemesis).freezeReplica, hidesReplica: true}}, onOneAddress...),
 	"sentinel": append([]fault{
 		{begin: (*nemesis).forget, loses: "a restart without data"},
 		{begin: (*nemesis).freeze, loses: "a frozen master"},
@@ -43,8 +43,8 @@ var onServers = map[string][]fault{
 
 var onOneAddress = append([]fault{
 	{begin: (*nemesis).failToSave},
-	{begin: (*nemesis).forget, loses: "a restart without data"},
-	{begin: (*nemesis).freeze},
+	{begin: (*nemesis).forget, loses: "a restart without data", hidesReplica: true},
+	{begin: (*nemesis).freeze, hidesReplica: true},
 	{begin: (*nemesis).changePassword},
 }, onAny...)
 
