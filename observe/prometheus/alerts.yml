@@ -104,6 +104,13 @@ groups:
           summary: "{{ $labels.instance }} can't check the replicas of a Redis master, so a failover can lose locks"
           description: Run "redlatch doctor" as the service's Redis user. It names the cause and the remedy.
 
+      - alert: RedlatchServerEvicts
+        expr: redlatch_evicting_masters > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A Redis master of {{ $labels.instance }} deletes held locks when its memory is full"
+          description: Set maxmemory-policy to noeviction. Until then a lock can get two owners, and new clients refuse the server.
+
       # Calls keep failing for longer than a failover takes, or a call has failed and no later call
       # has got an answer.
       - alert: RedlatchUnavailable

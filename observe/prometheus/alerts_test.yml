@@ -106,6 +106,17 @@ tests:
       - {expr: 'count(ALERTS)', eval_time: 5m}
 
   - interval: 1m
+    name: a master that has begun to evict raises an alert until it stops
+    input_series:
+      - {series: 'redlatch_evicting_masters{job="shop", instance="a"}', values: 0 0 1 2 0}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 1m}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="RedlatchServerEvicts"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 4m}
+
+  - interval: 1m
     name: calls that take turns without any message are not stuck
     input_series:
       - {series: 'redlatch_waiters{job="shop", instance="a"}', values: 2x20}

@@ -131,3 +131,19 @@ func Unchecked(t *testing.T, url string) *redlatch.Client {
 	fixture.IsFree(t, rlock.New(c, fixture.LockName))
 	return c
 }
+
+// Evicting opens a client of three masters, two of which have begun to evict keys afterwards. That
+// takes a minute.
+func Evicting(t *testing.T) *redlatch.Client {
+	t.Helper()
+	cluster := redistest.StartCluster(t, redistest.WithMasters(3), redistest.WithReplicas(0), redistest.WithRelays())
+	for _, node := range cluster.Nodes() {
+		node.Relay().TellEvictionPolicy("noeviction")
+	}
+	c := fixture.Client(t, config.Config{Servers: cluster.Servers()}, nil)
+	for _, node := range cluster.Nodes()[1:] {
+		node.Relay().TellEvictionPolicy("volatile-lru")
+	}
+	time.Sleep(time.Minute + time.Second)
+	return c
+}
