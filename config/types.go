@@ -119,8 +119,8 @@ const (
 // SyncedSlavesAtLeast demands acknowledgements from n replicas, 1 to 1000. If fewer replicas are
 // connected, every operation fails. Some replicas can never be promoted by the sentinels or the
 // cluster, such as a backup tool or a replica with priority 0. Their acknowledgements count only
-// after all other replicas have acknowledged. Config.WithDefaults reports an n that is out of
-// range.
+// after all other replicas have acknowledged. A tool that announces no port never counts.
+// Config.WithDefaults reports an n that is out of range.
 //
 // Renewals need the acknowledgements too, and so does the Unlock of a re-entered lock. Without
 // them, that Unlock still succeeds, and the owner's other holds keep their old ValidUntil.

@@ -63,6 +63,9 @@ type Replication struct {
 	// one has left, or after it was a replica itself.
 	Backlog  bool
 	Replicas []Replica // the highest offset first
+	// ToolOffsets has the offset that each tool has acknowledged. A tool is no replica, but WAIT
+	// counts it; see [IsTool].
+	ToolOffsets []int64
 	// Syncs is how often a replica has connected. It is 0 unless the reply has the section stats.
 	Syncs int64
 	// Presumed says that the master refuses INFO, so the list is not its own. See [Presume].
@@ -79,13 +82,6 @@ type Replica struct {
 	Lag     int    // whole seconds since the master has heard from it; -1: not known
 }
 
-// IsTool reports whether the replica only copies the data, as redis-cli --rdb does, and so can't be
-// promoted. A tool announces no port. Services that hide their replicas give no host either.
-func (r Replica) IsTool() bool {
-	address, _, _ := strings.Cut(r.Address, "#")
-	return strings.HasSuffix(address, ":0") && address != "0.0.0.0:0"
-}
-
 // maxReplicas bounds what a wrong answer can cost.
 const maxReplicas = 1000
 
@@ -100,10 +96,13 @@ func ReadReplication(text string) Replication {
 	}
 	hasLines := false
 	for key, value := range info.Fields {
-		if strings.HasPrefix(key, "slave") && strings.Contains(value, "=") && len(r.Replicas) < maxReplicas {
+		if strings.HasPrefix(key, "slave") && strings.Contains(value, "=") && len(r.Replicas)+len(r.ToolOffsets) < maxReplicas {
 			hasLines = true
-			if !isRDBChannel(value) {
-				r.add(readReplica(value))
+			switch listed := readReplica(value); {
+			case IsTool(listed.Address):
+				r.ToolOffsets = append(r.ToolOffsets, listed.Offset)
+			case !isRDBChannel(value):
+				r.add(listed)
 			}
 		}
 	}

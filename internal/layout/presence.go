@@ -17,15 +17,14 @@ const (
 
 // Presence returns what the list says about the master's replicas.
 func (r Replication) Presence() Presence {
-	for _, replica := range r.Replicas {
-		if !replica.IsTool() {
-			return Present
-		}
-	}
-	if r.Backlog || len(r.Replicas) > 0 {
+	switch {
+	case len(r.Replicas) > 0:
+		return Present
+	case r.Backlog:
 		return Traces
+	default:
+		return Absent
 	}
-	return Absent
 }
 
 // Sightings keeps the highest [Presence] that a client has seen. It never falls, because a master

@@ -27,7 +27,7 @@ func TestIdentityHasTheStrongestSignOfAReplica(t *testing.T) {
 	for text, want := range map[string]Presence{
 		"connected_slaves:0\r\nmaster_replid2:000":   Absent,
 		"repl_backlog_active:1":                      Traces,
-		"slave0:ip=h,port=0\r\nslave1:ip=h,port=0":   Traces,
+		"slave0:ip=h,port=0\r\nslave1:ip=h,port=0":   Absent,
 		"repl_backlog_active:1\r\nmaster_replid2:ab": Promoted,
 		"slave0:ip=h,port=0\r\nslave1:ip=h,port=10":  Present,
 		"slave0:ip=0.0.0.0,port=0":                   Present,
@@ -60,5 +60,37 @@ func TestSightingsNeverFall(t *testing.T) {
 	for _, step := range [][2]Presence{{Absent, Absent}, {Promoted, Promoted}, {Absent, Promoted}, {Present, Present}} {
 		seen.Note(step[0])
 		require.Equal(t, step[1], seen.Highest())
+	}
+}
+
+func TestOnlyALineWithAHostAndWithoutAPortIsATool(t *testing.T) {
+	for address, want := range map[string]bool{
+		"10.0.0.1:0": true, "[::1]:0": true, "backup:0": true,
+		"10.0.0.1:10": false, "0.0.0.0:0": false, "[::]:0": false, ":0": false, "": false,
+	} {
+		require.Equal(t, want, IsTool(address), address)
+	}
+	require.Equal(t, 1, ReadRole("slave0:ip=h,port=0,state=online\r\nslave1:ip=h,port=1,state=online").Replicas)
+}
+
+func TestToolsAreTakenOutOfTheCountOfWAIT(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas, tools []int64
+		acks, want      int
+	}{
+		"no tool":                 {[]int64{9, 5}, nil, 1, 1},
+		"tool is ahead":           {[]int64{5}, []int64{9}, 1, 0},
+		"tool is behind":          {[]int64{9}, []int64{5}, 1, 1},
+		"tool never acknowledges": {[]int64{9}, []int64{0}, 1, 1},
+		"replica has caught up":   {[]int64{9}, []int64{9}, 1, 1},
+		"one of each":             {[]int64{9, 5}, []int64{9, 5}, 2, 1},
+		"no offsets":              {[]int64{0, 0}, []int64{0}, 2, 1},
+		"somebody has left since": {nil, []int64{9}, 2, 0},
+	} {
+		list := Replication{ToolOffsets: c.tools}
+		for _, offset := range c.replicas {
+			list.Replicas = append(list.Replicas, Replica{Offset: offset})
+		}
+		require.Equal(t, c.want, list.WithoutTools(c.acks), name)
 	}
 }

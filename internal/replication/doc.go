@@ -9,7 +9,8 @@
 //   - A voter is a sentinel, or a master of a cluster. A voter backs a master if it has recently
 //     heard from that master.
 //   - A peer is a server that should be a replica, according to the config or the voters.
-//   - The replica list has the replicas that the master itself reports in INFO.
+//   - The replica list has the replicas that the master itself reports in INFO. A tool that
+//     announces no port is no replica, and its acknowledgements do not count ([layout.IsTool]).
 //   - A copy is an acknowledgement from a replica that could be promoted.
 //   - A query is one request to a voter or a peer. A poll is a group of queries to voters. A round
 //     is a poll together with queries to the peers of one master.
@@ -77,9 +78,10 @@
 //
 // docs/two-owners.md lists these cases for users. Here is why each of them passes.
 //
-//   - A tool that copies the master by replication looks like a replica. Only voters tell the two
-//     apart, and not in the client's first 5 s, or for 5 s after the backup has connected. Nor do
-//     they until a scan shows a priority of 0, which the sentinels learn anew after each failover.
+//   - A backup that copies the master by replication, and announces a port, looks like a replica.
+//     Only voters tell the two apart, and not in the client's first 5 s, or for 5 s after the
+//     backup has connected. Nor do they until a scan shows a priority of 0, which the sentinels
+//     learn anew after each failover. A tool without a port can pass only in its own first 5 s.
 //   - In a cluster, a backup also passes for a replica while the cluster lists no replica of the
 //     master, or if the replicas have other addresses in INFO than in CLUSTER NODES. The same holds
 //     if the replica had left before the client's first lock at that master, until a scan shows

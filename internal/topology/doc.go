@@ -44,9 +44,9 @@
 //     replaces the node only if the node's process is gone, or if the address keeps leading only
 //     to the rival. [layout.Encounter.Judge] makes this decision.
 //
-// With Single, the server counts as lone until it shows a replica ([Topology.Replicates]). From then
-// on, Single acts as Primary. A new node whose process may have lost the locks grants nothing at
-// first ([NewGrant]).
+// With Single, the server counts as lone until it shows a replica ([Topology.Replicates]). From
+// then on, Single acts as Primary. A new node whose process may have lost the locks grants nothing
+// at first ([NewGrant]).
 //
 // With sentinels or a cluster, nodes follow rule 1, and the host identifies the server.
 //

@@ -237,7 +237,7 @@ func noteHeard(v layout.View, server string, info map[string]string) {
 func addressIn(info map[string]string) string { return net.JoinHostPort(info["ip"], info["port"]) }
 
 // readReplicas parses a SENTINEL REPLICAS reply. It omits the new master, which the reply lists
-// until a failover is complete.
+// until a failover is complete, and the tools, which the sentinels copy from the master's list.
 //
 // The former master counts as down until it has reported as a replica. After a failover, the
 // sentinels need the full down-after-milliseconds again to mark a dead server as down.
@@ -254,7 +254,7 @@ func (s *sentinelDiscovery) readReplicas(v layout.View, result rueidis.RedisResu
 		}
 		p.Down = hasFlag(info, "s_down") || p.Unreported
 		noteHeard(v, p.Address, info)
-		if !v.Names(p.Address) {
+		if !v.Names(p.Address) && !layout.IsTool(p.Announced) {
 			peers = append(peers, p)
 		}
 	}

@@ -3,7 +3,6 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/locks"
@@ -34,7 +33,7 @@ func checkReplicas(v vitals) (Finding, bool) {
 	if _, isReplica := v.ReplicaOf(); isReplica { // checkVersion reports that
 		return Finding{}, false
 	}
-	if !v.replicated && !slices.ContainsFunc(replicas, func(r layout.Replica) bool { return !r.IsTool() }) {
+	if !v.replicated && len(replicas) == 0 {
 		return Finding{}, false
 	}
 	if v.Field("role") == "" {
