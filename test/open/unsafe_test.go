@@ -20,6 +20,7 @@ func requireUnsafe(t *testing.T, err error, words ...string) {
 	t.Helper()
 	require.ErrorIs(t, err, redlatch.ErrRefused)
 	require.NotContains(t, err.Error(), "\n")
+	require.NotContains(t, err.Error(), "--", "a flag of the tool")
 	for _, w := range words {
 		require.ErrorContains(t, err, w)
 	}

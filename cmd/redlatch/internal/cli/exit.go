@@ -107,7 +107,6 @@ var fieldsToFlags = strings.NewReplacer(
 	"check Database", "check --database, or the database in --redis or --config",
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 	"with SyncedSlavesOff", "with --synced-slaves-off",
-	"with Config.AllowEviction (--allow-eviction)", "with --allow-eviction",
 	"with Config.AllowEviction", "with --allow-eviction",
 	"RestartDelay lets it", "--restart-delay lets it",
 	"RestartDelay needs", "--restart-delay needs",
