@@ -1,8 +1,6 @@
 package conn
 
 import (
-	"context"
-
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
@@ -15,20 +13,6 @@ import (
 // certificate authorities, and which makes the client retry a wrong password instead of reporting
 // it.
 type Reload func(config.Config) config.Config
-
-type reloadKey struct{}
-
-// WithReload returns a context that carries r. A client that is opened with this context calls r
-// for each new connection.
-func WithReload(ctx context.Context, r Reload) context.Context {
-	return context.WithValue(ctx, reloadKey{}, r)
-}
-
-// ReloadOf returns the Reload that WithReload has put into ctx, or nil.
-func ReloadOf(ctx context.Context) Reload {
-	r, _ := ctx.Value(reloadKey{}).(Reload)
-	return r
-}
 
 // Apply returns the reloaded config, or cfg itself if r is nil.
 func (r Reload) Apply(cfg config.Config) config.Config {

@@ -153,10 +153,11 @@ func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Clien
 		ctx, cancel = context.WithTimeout(ctx, max(a.opts.Wait, time.Second))
 		defer cancel()
 	}
+	options := []redlatch.Option{redlatch.WithObserver(a), session.WithReload[redlatch.Option](a.opts.Reload)}
 	if a.opts.Ticket != nil {
-		ctx = session.AcceptUnsafe(ctx)
+		options = append(options, session.AcceptUnsafe[redlatch.Option]())
 	}
-	return redlatch.Open(conn.WithReload(ctx, a.opts.Reload), cfg, redlatch.WithObserver(a))
+	return redlatch.Open(ctx, cfg, options...)
 }
 
 // GiveBack is like [Acquirer.Release], but ignores --hold-at-least. Use it when the work has not
