@@ -26,9 +26,11 @@ that means. It changes nothing. NAME is the name in Redis, after the name mapper
 With --map, NAME is a key of that map. For an expirable semaphore, it lists the
 permits that are held, and says how to free one.
 
-A Go holder is marked "Go", and has its host and process, or its OwnerLabel,
-which can be the clientName of Java's file. For a Java holder, inspect can only
-list the possible services.
+A connected Go holder is marked "Go", and has its host and process, or its
+OwnerLabel, which can be the clientName of Java's file. From its tenth second,
+it also has a record, which outlasts a crash: for how long it has held the lock,
+its host and process, and its code. Each of these texts is cut after 256 bytes.
+For a Java holder, inspect can only name the thread and the possible services.
 
 inspect lists about 100 holders, waiters or permits, and gives the true number
 of each. It lists all holders if Redis returns them at once. Of a grouped lock,

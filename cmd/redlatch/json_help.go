@@ -10,8 +10,10 @@ ls prints one line for each lock:
   token?       the last token of a fenced lock; inspect has it for a free one too
   nameBase64?  the name, if it is not UTF-8
   owners       how many owners hold the lock
-  holders      owner, count, writer?, ticket?, note?, notConnected?, and client?
-               with label and address; cut off at about 100
+  holders      owner, count, writer?, ticket?, note?, notConnected?, client? with
+               label and address, and a record; cut off at about 100
+  oldest?      the record of the oldest holder or permit: ageMs?, process?,
+               code?, leaderOrJob?. A Go holder has one from its tenth second
   partial?     only a part of a large grouped lock was read, so owners and each
                count are lower bounds
   queued       how many waiters are in the queue of a fair lock
@@ -26,7 +28,7 @@ ls prints one line for each lock:
                user is not allowed to count all permits
 
 top prints the fields of ls without notes at each refresh, and also:
-  heldMs       for how long top has seen the present holder
+  heldMs       the age in oldest, or else for how long top has seen the holder
   heldLonger?  the holder may have had the lock before top saw that
   renewals     how many renewals top has seen
   rate         releases per second
@@ -36,7 +38,7 @@ inspect prints the fields of ls, and also:
   keys         name, type, ttlMs
   moreKeys?    keys lacks those of some read holds
   queue        owner, leftMs, listening, client?; the first 100 of queued
-  permits?     id, leaseMs, note?; at most 100 of counter.held
+  permits?     id, leaseMs, note? and a record; at most 100 of counter.held
   channels     name, subscribers
   hints        text, purpose?, command?
   stringLock?  redsync or redislock; kind is "no lock" then

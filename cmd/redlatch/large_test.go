@@ -68,7 +68,7 @@ func TestLargeGroupedLockIsALockWithATrueCountOrALowerBound(t *testing.T) {
 	require.Equal(t, 3, strings.Count(table, "\nhuge:"))
 	require.NotContains(t, table, "data")
 
-	for name, want := range map[string]string{"many": `900 values, `, "huge:3": `\d+ values or more, .*\n.*and maybe more`} {
+	for name, want := range map[string]string{"many": `900 values, `, "huge:3": `\d+ values or more, .*\n(.*held for .*\n)?.*and maybe more`} {
 		details, _ := says(t, server, "inspect", name)
 		require.Regexp(t, want, details)
 		details, _ = says(t, server, "inspect", "--json", name)

@@ -33,8 +33,9 @@ func newTop(std cli.Stdio) *cobra.Command {
 		Long: `top shows the locks that are held or waited for, and refreshes every second.
 
 HELD is for how long the present holder has the lock. With ">", it may have had
-the lock before top saw that. RENEWED is how often top saw a renewal since then,
-and PER SEC how often the lock is released in a second.
+the lock before top saw that. A Go holder stores its true age and its CODE from
+its tenth second. RENEWED is how often top saw a renewal, and PER SEC how often
+the lock is released in a second.
 
 Of more than 1000 locks, top shows those with the most waiters, and some others.
 Without PATTERN or --json, it only counts the marks of jobs, as ls does. Of a
@@ -134,11 +135,7 @@ func (f *topFlags) print(out io.Writer, rows []locks.Row) error {
 	if f.AsJSON {
 		return cli.PrintJSONLines(out, rows)
 	}
-	cells := [][]string{top.Header}
-	for _, row := range rows {
-		cells = append(cells, top.Cells(row))
-	}
-	if err := render.LockTable(out, cells); err != nil {
+	if err := render.LockTable(out, top.Table(rows)); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(out)

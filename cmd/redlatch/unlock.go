@@ -202,7 +202,7 @@ func sayUnnotified(std cli.Stdio, done free.Result) {
 // holdersOf lists the holders of a lock in one line.
 func holdersOf(d *locks.Details) string {
 	var list []string
-	for _, h := range d.Holders {
+	for _, h := range d.GoneFirst() {
 		text := h.Owner
 		if h.Client != nil {
 			text += " (" + render.Client(h.Client) + ")"
@@ -210,7 +210,7 @@ func holdersOf(d *locks.Details) string {
 		if h.Ticket {
 			text += " (a ticket)"
 		}
-		list = append(list, text+render.Note(", ", h.Note))
+		list = append(list, text+render.Record(", ", h.Record)+render.Note(", ", h.Note))
 	}
 	const few = 3
 	list = list[:min(len(list), few)]

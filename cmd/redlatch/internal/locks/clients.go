@@ -114,7 +114,7 @@ func (c Clients) AnyOfRedlatch() bool {
 // therefore marked only if there is no such connection.
 func (c Clients) markGone(l *Lock) {
 	for i, h := range l.Holders {
-		l.Holders[i].Gone = c.Complete && !h.Ticket && h.Client == nil && (OfRedlatch(h.Owner) || len(c.Others) == 0)
+		l.Holders[i].Gone = c.Complete && !h.Ticket && h.Client == nil && (!h.mayBeJava() || len(c.Others) == 0)
 	}
 }
 

@@ -191,7 +191,7 @@ func goneHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
 		switch {
 		case !h.Gone || len(hints) == hintsShown:
-		case !OfRedlatch(h.Owner):
+		case h.mayBeJava():
 			hints = append(hints, hintf("The holder is not connected: %s is probably a thread of a Java service, but none is connected. "+
 				"So its process has ended, or can't reach the server.", h.Owner))
 		case len(d.others) == 0:
@@ -220,7 +220,7 @@ func leftToExpireHint(d *Details) Hint {
 // service. The hint lists the connections that may belong to the holder.
 func javaHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
-		if h.Client == nil && !h.Gone && !h.Ticket && len(hints) < hintsShown {
+		if h.mayBeJava() && !h.Gone && len(hints) < hintsShown {
 			hints = append(hints, hintf("The owner %s is probably a thread of a Java service. %s", h.Owner, candidates(d.others)))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // Row is the state of one lock, with the statistics that a [Survey] has collected for the lock.
 type Row struct {
 	Lock
-	Held     Millis  `json:"heldMs"`               // for how long the present holder was seen
+	Held     Millis  `json:"heldMs"`               // the age in the oldest record, or else for how long the holder was seen
 	Longer   bool    `json:"heldLonger,omitempty"` // the holder may have had the lock before the survey saw that
 	Renewals int     `json:"renewals"`             // renewals seen for the present holder
 	Rate     float64 `json:"rate"`                 // releases per second, from messages or else from changes of holder
@@ -114,6 +114,7 @@ func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 	} else {
 		found, err = v.servers.again(ctx, slices.Sorted(maps.Keys(v.rows)))
 	}
+	_ = v.servers.AddRecords(ctx, found.Locks) // without a record, a row has the time that the survey has seen
 	if err == nil || len(found.Locks) > 0 {
 		v.update(found, began, wasCutOff)
 	}
@@ -188,7 +189,12 @@ func (r *Row) follow(l Lock, now time.Time) {
 		l.Kind = Free
 	}
 	r.Lock, r.Held = l, 0
-	if len(l.Holders) > 0 {
+	switch {
+	case l.Oldest.Age > 0:
+		r.Held = l.Oldest.Age
+		r.since = now.Add(-time.Duration(r.Held))
+		r.Longer = false
+	case len(l.Holders) > 0:
 		r.Held = Millis(now.Sub(r.since))
 	}
 }

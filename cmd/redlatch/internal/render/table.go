@@ -3,6 +3,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -62,7 +63,22 @@ func LockTable(out io.Writer, rows [][]string) error {
 var cuts = []struct {
 	head  string
 	width int
-}{{"NOTE", 16}, {"WAITING", 10}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24}, {"NOTE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8}}
+}{
+	{"NOTE", 16}, {"CODE", 20}, {"WAITING", 10}, {"HOLDER", 16}, {"SERVER", 15}, {"NAME", 24},
+	{"NOTE", 8}, {"CODE", 8}, {"HOLDER", 8}, {"SERVER", 8}, {"NAME", 8},
+}
+
+// AddColumn appends a column to a table, unless all its cells are empty. The first row is the
+// header, and each further row shows one of the items.
+func AddColumn[T any](rows [][]string, head string, items []T, cell func(T) string) {
+	if !slices.ContainsFunc(items, func(item T) bool { return cell(item) != "" }) {
+		return
+	}
+	rows[0] = append(rows[0], head)
+	for i, item := range items {
+		rows[i+1] = append(rows[i+1], cmp.Or(cell(item), "-"))
+	}
+}
 
 // FitTable returns the lines of a table, shortened to width. The first row is the header.
 func FitTable(cells [][]string, width int) []string {

@@ -35,14 +35,20 @@ var Orders = []Order{
 // Sort sorts rows in place. Equal rows keep their order, which is by name.
 func (o Order) Sort(rows []locks.Row) { slices.SortStableFunc(rows, o.compare) }
 
-// Header is the first row of the table.
-var Header = []string{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}
+// Table returns a header, and the cells of each row.
+func Table(rows []locks.Row) [][]string {
+	table := [][]string{{"NAME", "KIND", "HOLDER", "HELD", "TTL", "RENEWED", "PER SEC", "WAITING"}}
+	for _, row := range rows {
+		table = append(table, cells(row))
+	}
+	render.AddColumn(table, "CODE", rows, func(r locks.Row) string { return render.Function(r.Oldest) })
+	return table
+}
 
-// Cells returns the table row of one lock, with the columns of [Header].
-func Cells(r locks.Row) []string {
+func cells(r locks.Row) []string {
 	state := render.State(r.Lock) // kind, holder, count, ttl, waiting
 	held := "-"
-	if len(r.Holders) > 0 {
+	if len(r.Holders) > 0 || r.Held > 0 {
 		held = locks.Short(locks.Millis(time.Duration(r.Held).Round(100 * time.Millisecond)))
 		if r.Longer {
 			held = ">" + held

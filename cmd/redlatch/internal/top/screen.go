@@ -210,11 +210,7 @@ func (s *Screen) table() []string {
 		lines = append(lines, ansi.Truncate(line, s.width, "…"))
 	}
 	first := max(position-max(s.height-len(lines)-3, 1)+1, 0) // head and help need lines too
-	cells := [][]string{Header}
-	for _, row := range rows[min(first, len(rows)):] {
-		cells = append(cells, Cells(row))
-	}
-	for i, line := range render.FitTable(cells, s.width) {
+	for i, line := range render.FitTable(Table(rows[min(first, len(rows)):]), s.width) {
 		switch i {
 		case 0:
 			line = bold.Render(line)
