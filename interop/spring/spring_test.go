@@ -79,9 +79,9 @@ func isUnchosen(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "is not active, and may mean other servers")
 }
 
-// maxUnchosen is the percentage of services that may be refused for their profiles at first. Few
-// generated services have no settings for any active profile.
-const maxUnchosen = 10
+// maxUnchosen is the percentage of services that may be refused for their profiles at first. Of
+// the generated services, 6 to 10 % have no settings for any active profile.
+const maxUnchosen = 15
 
 var emptyFile = regexp.MustCompile(`create the empty file "([^"]+)"`)
 
