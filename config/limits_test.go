@@ -49,12 +49,18 @@ const (
 // longestServices have files of the greatest size, and database 3.
 func longestServices() map[string]springtest.Service {
 	routes := filled(springHead+"spring.cloud.gateway.routes:\n", route)
+	largeBeside := application(springHead)
+	for i := range 33 { // to read them all would use up the budget
+		largeBeside[fmt.Sprintf("api-%d.yaml", i)] = routes
+	}
 	return map[string]springtest.Service{
 		"properties":   {Files: flat(filled(flatHead, feature))},
 		"short keys":   {Files: application(filled(springHead, "app.key%d: 1\n"))},
 		"caches":       {Files: flat(filled(flatHead, "app.redis.cache.timeToLive.orders%d=10s\n"))},
 		"fetched text": {Files: application(springHead), Fetched: filled("", feature)},
 		"an import":    {Files: files{"application.yml": springHead + "spring.config.import: routes.yml", "routes.yml": routes}},
+		"no profile":   {Files: application(routes), Profiles: []string{"default"}},
+		"files beside": {Files: largeBeside},
 		"several readings": {Env: []string{"JAVA_OPTS=-Da=b"}, Files: files{
 			"application.yml": routes, "application-dev.yml": "a: b", "application-test.yml": "a: b", "application-prod.yml": "a: b",
 		}},

@@ -42,7 +42,7 @@ func (r reading) readBeside(path string) (other reading, found bool) {
 	if !slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(path)) || javafile.Absolute(path) == javafile.Absolute(r.input.Path) {
 		return reading{}, false
 	}
-	loading := r.Empty()
+	loading := &javafile.Report{Budget: &javafile.Budget{}} // or unrelated files could use up the load's
 	in := r.input
 	in.text, _ = loading.Load(path)
 	if loading.Failed() {
