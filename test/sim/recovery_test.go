@@ -36,6 +36,9 @@ func storyOf(seed uint64) story {
 	if seed%4 == 3 {
 		return themes[seed/4%uint64(len(themes))]
 	}
+	if seed%16 == 12 {
+		return (*simulation).locksAreLost
+	}
 	if seed%8 != 0 {
 		return nil
 	}
