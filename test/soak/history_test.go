@@ -29,7 +29,7 @@ type record struct {
 	Call   int64  `json:"call,omitempty"`   // when the call began; At is when it ended
 	At     int64  `json:"at"`
 	Token  int64  `json:"token,omitempty"`
-	Until  int64  `json:"until,omitempty"` // how long the hold was trusted when it was last asked; 0 if it was lost
+	Until  int64  `json:"until,omitempty"` // how long the hold was trusted when it was last asked; 0 if it was lost. Of a fault: when it had fully begun
 	Wrote  int64  `json:"wrote,omitempty"` // after the write
 	Write  write  `json:"write,omitempty"`
 	Text   string `json:"text,omitempty"`  // an error, or what a fault does

@@ -43,12 +43,13 @@ var onServers = map[string][]fault{
 
 var onOneAddress = append([]fault{
 	{begin: (*nemesis).failToSave},
-	{begin: (*nemesis).forget, loses: "a restart without data", hidesReplica: true},
+	{begin: (*nemesis).forget, loses: restartBehindOneAddress, hidesReplica: true},
 	{begin: (*nemesis).freeze, hidesReplica: true},
 	{begin: (*nemesis).changePassword},
 }, onAny...)
 
 var onAny = []fault{
+	{begin: (*nemesis).flush, loses: flush},
 	{begin: (*nemesis).killClients},
 	{begin: (*nemesis).flushScripts},
 	{begin: (*nemesis).fillMemory},
@@ -74,12 +75,24 @@ func (n *nemesis) restart() (string, func()) {
 	return "kill the server, and restart it with its data", func() { server.Restart(n.TB) }
 }
 
-// forget restarts a master without its data, or with what it once got from another master.
+// forget restarts a master without its data, or with what it once got from another master. The
+// flush empties the server's file, and the pause keeps clients from meeting that flush.
 func (n *nemesis) forget() (string, func()) {
 	server := n.master()
-	server.FlushAll(n.TB)
+	admin := server.Dial(n.TB)
+	for _, command := range []string{"MULTI", "FLUSHALL", "CLIENT PAUSE 600000", "EXEC"} {
+		_, err := admin.Do(strings.Fields(command)...)
+		require.NoError(n, err)
+	}
 	server.Restart(n.TB)
 	return "restart " + server.Addr() + " without data", func() { n.waitOK(n.TB) }
+}
+
+// flush is somebody who clears a cache on a master.
+func (n *nemesis) flush() (string, func()) {
+	server := n.master()
+	server.FlushAll(n.TB)
+	return "flush " + server.Addr(), nil
 }
 
 // freeze stops a master. If it takes long enough, its replica takes its place.

@@ -25,9 +25,10 @@
 //     most, and the permits must be whole at the end (judge_places_test.go).
 //
 // docs/guarantees.md allows some of this after certain faults. An overlap is excused only if the
-// history has a fault that can lose data, between the two acquisitions. A lost update is excused
-// only after such a fault, or if one of the writers wrote after the end of its trust. Then the
-// resource must have refused the write if the lock is fenced. Planned work excuses nothing.
+// history has a fault that can lose data, between the two acquisitions. A flush or a restart that
+// comes alone excuses less (judge_losses_test.go). A lost update is excused only after such a
+// fault, or if one of the writers wrote after the end of its trust. Then the resource must have
+// refused the write if the lock is fenced. Planned work excuses nothing.
 //
 // One more counter is updated under a fenced lock that only Go takes (gate_test.go). There no fault
 // excuses a lost update, or a token that does not grow.

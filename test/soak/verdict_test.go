@@ -33,6 +33,8 @@ type verdict struct {
 	calm                      int64                     // the time without them, in which waits are judged
 	unjudged                  int64                     // the most waiting beside one free lock that only Java's calls excuse
 	losses                    []loss
+	broken                    []span           // from the beginning of each fault to a lease after its end
+	running                   map[string]int64 // when each process first got a lock
 	wrong                     []string
 	tooLong                   []string // those of wrong that a busy machine can cause
 
@@ -49,6 +51,7 @@ type verdict struct {
 type loss struct {
 	span
 	cause string
+	begun int64 // when the fault had fully begun
 }
 
 // span is a time from one moment to another.
@@ -90,7 +93,7 @@ func judge(history iter.Seq[*record], lease time.Duration) *verdict {
 	v := &verdict{lease: int64(lease), at: span{math.MaxInt64, 0}, begins: make(map[string]usage), ends: make(map[string]usage)}
 	v.waiting, v.stalls = make(map[string]map[string][]span), make(map[string][]span)
 	v.tickets, v.excused = make(map[string]*journey), make(map[string]int)
-	v.gaveUp = make(map[string]int64)
+	v.gaveUp, v.running = make(map[string]int64), make(map[string]int64)
 	b := newBook()
 	var exclusions []*record
 	for r := range history {
@@ -158,6 +161,7 @@ func (v *verdict) collect(r *record) {
 	case entered:
 		v.noteWait(r)
 		v.sections++
+		v.running[processOf(r.Worker)] = min(cmp.Or(v.running[processOf(r.Worker)], r.At), r.At)
 		if inJava(r.Worker) {
 			v.inJava++
 		}
@@ -190,8 +194,9 @@ func (v *verdict) collect(r *record) {
 		}
 	case mended:
 		v.faults = append(v.faults, span{r.Call, r.At + aftermath*v.lease})
+		v.broken = append(v.broken, span{r.Call, r.At + v.lease})
 		if r.Loses != "" {
-			v.losses = append(v.losses, loss{span{r.Call, r.At}, r.Loses})
+			v.losses = append(v.losses, loss{span{r.Call, r.At}, r.Loses, r.Until})
 		}
 	}
 }
@@ -227,11 +232,14 @@ func (v *verdict) excuses() string {
 	return fmt.Sprintf("%d%s", total, lines)
 }
 
-// judgeOverlaps excuses an overlap if data was lost between the two acquisitions.
+// judgeOverlaps excuses an overlap if data was lost between the two acquisitions, unless the
+// clients should have prevented it.
 func (v *verdict) judgeOverlaps(name string, list []*section) {
 	for _, o := range overlaps(list) {
 		if !v.excuseOverlap(o.first.called, o.second.entered, o.first, o.second) {
 			v.fail("%s: two owners were certain of it at a time:\n  %s\n  %s", name, o.first, o.second)
+		} else if why := v.preventable(o); why != "" {
+			v.failWait("%s: %s:\n  %s\n  %s", name, why, o.first, o.second)
 		}
 	}
 }
