@@ -160,9 +160,9 @@ func (f Files) NoteActive(key string, named []Property) {
 	}
 }
 
-// NoteUnchosen sets Report.Unchosen, unless one of the chosen profiles has settings, or the user has
-// said that there is none. known lists the profiles that have settings. confirm returns the step
-// that makes a profile known without changing a setting.
+// NoteUnchosen sets Report.Unchosen, unless one of the chosen profiles has settings, or the user
+// has said that there is none. known lists the profiles that have settings. confirm returns the
+// step that makes a profile known without changing a setting.
 func (f Files) NoteUnchosen(chosen, known []string, confirm func(profile string) string) {
 	known = slices.Compact(slices.Sorted(slices.Values(known)))
 	javafile.AtMost(javafile.MaxProfiles, len(known), "profiles")
