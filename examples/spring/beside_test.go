@@ -58,6 +58,7 @@ func (s sides) startGo(t *testing.T, job daily, work func(), opts ...periodic.Op
 	schedule, err := springSchedule(job.line, job.zone)
 	require.NoError(t, err)
 	var dues []string
+	opts = append(opts, periodic.WithMaxDelay(10*time.Minute)) // the job is new, and its due time has passed
 	running := fixture.Go(t, func() error {
 		time.Sleep(job.goDelay)
 		return periodic.New(s.client, job.name, until{schedule, job.due}, opts...).Run(t.Context(), func(ctx context.Context) error {
