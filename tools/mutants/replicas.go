@@ -329,7 +329,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a known promotion stops a complete write", "internal/replication/tracker.go",
-		"!t.knowsOfPromotion(now, w)", "(OUT || !t.knowsOfPromotion(now, w))",
+		"&& !t.knowsOfPromotion(now, w)", "&& (OUT || !t.knowsOfPromotion(now, w))",
 	},
 	{
 		"replicas: a release stays guarded while one may be the master", "internal/replication/acks.go",
