@@ -9,10 +9,10 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// A process that starts after a due time finds no mark of it in two cases. A deploy has left the job
-// without a process, and the run must be made up. Or a program without marks has had the job until
-// now, and has done that run. Only in the first case does Redis have a mark of the due time before,
-// which lasts for as long as the default delay.
+// A process that starts after a due time finds no mark of it in two cases. A deploy has left the
+// job without a process, and the run must be made up. Or a program without marks has had the job
+// until now, and has done that run. Only in the first case does Redis have a mark of the due time
+// before, which lasts for as long as the default delay.
 
 // skipped is the number of the mark that a skipped due time gets. It keeps nobody from that run.
 // Without this mark, a process that always starts just after the due time would never do a run.
