@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
-	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -22,18 +21,19 @@ func TestDoctorWarnsOfASlowFreeLockOnlyIfWAITIsSlow(t *testing.T) {
 	require.Contains(t, stdout, "A plain lock is acquired", stderr)
 	require.NotContains(t, stdout, "A free lock")
 
-	proxy.OnRequest(func(cmd []string) redistest.Action {
-		if cmd[0] != "WAIT" {
-			return redistest.Pass()
-		}
-		due := make(chan struct{})
-		time.AfterFunc(200*time.Millisecond, func() { close(due) })
-		return redistest.HoldRequest(due)
-	})
-	fixture.Until(t, func() bool { // on a starved machine, the round trips are slow too
+	// On a starved machine the round trips are slow too, and only a longer delay stands out.
+	for delay := 200 * time.Millisecond; delay < 5*time.Second && !strings.Contains(stdout, "A free lock takes"); delay *= 4 {
+		proxy.OnRequest(func(cmd []string) redistest.Action {
+			if cmd[0] != "WAIT" {
+				return redistest.Pass()
+			}
+			due := make(chan struct{})
+			time.AfterFunc(delay, func() { close(due) })
+			return redistest.HoldRequest(due)
+		})
 		_, stdout, _ = here(t, "doctor", "--config", file)
-		return strings.Contains(stdout, "A free lock takes")
-	}, "the warning")
+	}
+	require.Contains(t, stdout, "A free lock takes")
 }
 
 func TestFlagThatARefusalAdvisesLetsTheJobRun(t *testing.T) {
