@@ -3,6 +3,7 @@ package redistest
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,8 @@ type Item struct{ Name, Value string }
 
 // Snapshot reads the keyspace, key by key: a picture of one moment only while nobody writes. A key
 // that vanishes meanwhile is left out. A type that no lock uses (a stream, a module's type) fails
-// the test.
+// the test. The records of holders are left out too: they come and go in the background, so on a
+// busy machine any hold could change two snapshots. Ask KEYS for them.
 func (e *Endpoint) Snapshot(t testing.TB) Snapshot {
 	t.Helper()
 	c, err := e.dial()
@@ -52,6 +54,9 @@ func (e *Endpoint) Snapshot(t testing.TB) Snapshot {
 	return snap
 }
 
+// recordKey is like luacall.LockOfRecord, which the tests of lower packages must not import.
+var recordKey = regexp.MustCompile(`(?s)^redisson_unlock_latch:.*:held(:tagged)?:([0-9a-f-]{36}:-?\d+|[0-9a-f]{24})$`)
+
 func takeSnapshot(c *Conn) (Snapshot, error) {
 	now, err := c.Do("TIME")
 	if err != nil {
@@ -63,7 +68,7 @@ func takeSnapshot(c *Conn) (Snapshot, error) {
 	if err != nil {
 		return Snapshot{}, err
 	}
-	for _, key := range keys {
+	for _, key := range slices.DeleteFunc(keys, recordKey.MatchString) {
 		entry, there, err := readEntry(c, key)
 		if err != nil {
 			return Snapshot{}, err
