@@ -287,5 +287,7 @@ func (s *storm) requireNothingLeft() {
 	}
 	require.Len(s.t, slices.DeleteFunc(s.reports(), func(r periodic.Result) bool { return !r.Ran }), len(s.runs())-int(s.panics.Load()))
 	time.Sleep(11 * time.Minute)
+	require.Empty(s.t, s.server.Snapshot(s.t).Keys())
+	time.Sleep(10 * time.Minute) // after a crash, the record of a holder outlasts its lock
 	require.Empty(s.t, s.server.InMemory().Keys())
 }
