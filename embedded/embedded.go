@@ -22,7 +22,8 @@
 //
 // A lock that was released or has expired leaves nothing. What stays in Redis stays here too: one
 // counter for each name of a fenced lock or a semaphore, until it is deleted. Those of fenced locks
-// expire with config.Config.TokenIdleAfter.
+// expire with config.Config.TokenIdleAfter. The record of a long hold goes within 5 s of its
+// release, or at Close. If Close leaves the lock to expire, the record ends up to 10 minutes later.
 //
 // For tests with faults, or with testing/synctest, use package redlatchtest.
 package embedded
