@@ -30,8 +30,8 @@ func (c *Conn) WatchFlushes(ctx context.Context) error {
 	return replies[0].Error()
 }
 
-// closeIfStuck closes the connection if it falls silent at CLIENT TRACKING, while the server replies
-// on a new connection. It returns when awaited ends.
+// closeIfStuck closes the connection if it falls silent at CLIENT TRACKING, while the server
+// replies on a new connection. It returns when awaited ends.
 func (c *Conn) closeIfStuck(awaited context.Context) {
 	for c.affordsSecondDial() {
 		next := c.wire.protocol.awaitsTracking()

@@ -128,8 +128,11 @@ func TestFlushesThatKeepComingCostOneCheckASecondAndHideNoLoss(t *testing.T) {
 		require.NoError(t, fixed.Err())
 		require.Less(t, server.TTL(t, "fixed"), 20*time.Second)
 
+		time.Sleep(3 * time.Second)
+		flushAnotherDatabase(server)
+		time.Sleep(2 * flushNotice) // its check is over, and no later flush brings the next one
 		server.FlushAll(t)
-		time.Sleep(time.Second + flushNotice)
+		time.Sleep(time.Second)
 		requireFlushed(t, renewed, fixed)
 	})
 }
