@@ -55,6 +55,7 @@ func TestFileOfRedissonThatNoKeyNamesIsRefusedIfItMeansOtherLocks(t *testing.T) 
 	for name, c := range map[string]struct{ text, means string }{
 		"redisson.yaml":        {other, "single a.test:6379 database=4"},
 		"config/locks.yml":     {"singleServerConfig:\n  address: redis://b.test:1\n  database: 3", "single b.test:1 database=3"},
+		"indented.yaml":        {"---\n# copied from a block text\n\n    threads: 4\n    " + other, "single a.test:6379 database=4"},
 		"redisson-config.json": {`{"clusterServersConfig": {"nodeAddresses": ["redis://a.test:6379"]}}`, "cluster a.test:6379"},
 		"redisson-mapped.yml": {
 			strings.Replace(other, "4", "3", 1) + "nameMapper: !<org.redisson.config.PrefixNameMapper> {prefix: 'shop:'}",
@@ -86,6 +87,9 @@ func TestFileOfRedissonThatNoKeyNamesIsRefusedIfItMeansOtherLocks(t *testing.T) 
 	}, springtest.Service{
 		Name: "files of others", Means: ofJava,
 		Files: files{"application.yml": springKeys, "redisson.yaml": "# " + other, "compose.yml": "{{ broken", "data.json": "\x00"},
+	}, springtest.Service{
+		Name: "a section below the top level", Means: ofJava,
+		Files: files{"application.yml": springKeys, "other.yml": "  locks:\n    " + other},
 	}, springtest.Service{
 		Name: "a key names one of two", Means: "single b.test:1",
 		Files: files{

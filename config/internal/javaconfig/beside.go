@@ -14,6 +14,18 @@ import (
 // topSection matches a section of servers at the top level of a redisson.yaml, or anywhere in JSON.
 var topSection = regexp.MustCompile(`(?m)(^'?|")(single|cluster|sentinel|masterSlave|replicated)Servers?Config["']?\s*:`)
 
+// firstKey matches the line of a YAML file's first key, whose indentation is that of the top level.
+var firstKey = regexp.MustCompile(`(?m)^( *)[^\s#%-]`)
+
+// hasTopSection also finds the section in a file that is indented as a whole, such as a copy of
+// a block text.
+func hasTopSection(text string) bool {
+	if m := firstKey.FindStringSubmatch(text); m != nil {
+		text = strings.ReplaceAll("\n"+text, "\n"+m[1], "\n")
+	}
+	return topSection.MatchString(text)
+}
+
 // doubtFilesBeside adds a doubt for each file of Redisson beside the main file that means other
 // locks. No key names such a file, but the service's own code may make its client from the file.
 func (r reading) doubtFilesBeside() {
@@ -48,7 +60,7 @@ func (r reading) readBeside(path string) (other reading, found bool) {
 	if loading.Failed() {
 		return reading{Report: loading}, strings.Contains(strings.ToLower(filepath.Base(path)), "redisson")
 	}
-	if !strings.Contains(in.text, "Config") || !topSection.MatchString(in.text) {
+	if !strings.Contains(in.text, "Config") || !hasTopSection(in.text) {
 		return reading{}, false
 	}
 	return in.read(ofRedisson), true
