@@ -1,12 +1,15 @@
 package multilock_test
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
@@ -140,4 +143,38 @@ func TestOnAClusterOnlyFencedMembersOfOneSlotShareARequest(t *testing.T) {
 		singly("{bank}:a", "{bank}:b") // loads the scripts
 		require.Zero(t, singly("{bank}:c", "{bank}:d", "bank"))
 	})
+}
+
+// A transfer that polled its busy account would be overtaken by each debit that comes meanwhile.
+func TestFencedMultiLockKeepsItsTurnAtABusyMember(t *testing.T) {
+	t.Parallel()
+	for _, where := range []string{"one client", "three clients"} {
+		t.Run(where, func(t *testing.T) {
+			virtually(t, func(r *fixture.Fixture) {
+				transfers, debits := r.Client, r.Client
+				if where == "three clients" {
+					transfers, debits = fixture.Open(r, r.Relay.URL()), fixture.Open(r, r.Relay.URL())
+				}
+				fixture.AwaitColocation(r, transfers)
+				holder := r.Take(fencedlock.New(r.Client, "a"))
+				entered := make(chan string, 2)
+				var calls sync.WaitGroup
+				call := func(who string, lock redlatch.Locker) {
+					calls.Go(func() {
+						assert.NoError(r, redlatch.Run(r.Context(), lock, func(context.Context) error {
+							entered <- who
+							time.Sleep(10 * time.Millisecond)
+							return nil
+						}))
+					})
+					time.Sleep(40 * time.Millisecond)
+				}
+				call("transfer", allFenced(transfers, "a", "b"))
+				call("debit", fencedlock.New(debits, "a"))
+				r.Release(holder)
+				calls.Wait()
+				require.Equal(r, "transfer", <-entered)
+			})
+		})
+	}
 }

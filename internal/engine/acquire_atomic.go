@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
@@ -77,7 +78,8 @@ type atomicAcquisition struct {
 }
 
 // AcquireAtomic takes several locks for one owner with one script: all of them, or none. If a lock
-// is busy and the call may wait, it polls for up to maxPollTime, and holds nothing meanwhile.
+// is busy and the call may wait, it polls for up to maxPollTime, and holds nothing meanwhile. If
+// any lock is fenced, it declines instead of polling.
 //
 // params.Fresh must be set only if the caller has created the owner for this call. Unlike in
 // Acquire, cancelling ctx later does not cancel the contexts of the holds.
@@ -160,7 +162,7 @@ func (a *atomicAcquisition) finish() {
 // set only for AtomicFailed.
 func (a *atomicAcquisition) run() (AtomicOutcome, error) {
 	status, err := a.attempt()
-	for status == atomicAttemptBusy && a.params.Wait != 0 {
+	for status == atomicAttemptBusy && a.mayPoll() {
 		if !a.awaitNextPoll() {
 			break
 		}
@@ -179,6 +181,13 @@ func (a *atomicAcquisition) run() (AtomicOutcome, error) {
 		a.engine.awaitCleanUp(&a.requests, a.ownerStates...)
 		return AtomicFailed, a.describe(err)
 	}
+}
+
+// mayPoll reports whether a refused attempt may be repeated. A poller has no place in a lock's
+// queue, so each later waiter overtakes it. Fenced locks typically guard rows that single calls
+// lock too, and there polls would double the wait of a multi-lock.
+func (a *atomicAcquisition) mayPoll() bool {
+	return a.params.Wait != 0 && !slices.ContainsFunc(a.locks, func(l *Lock) bool { return l.Kind.IsFenced() })
 }
 
 // awaitNextPoll sleeps between a refused attempt and the next one. It returns false if the call

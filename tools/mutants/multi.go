@@ -37,6 +37,10 @@ var multiRules = []rule{
 		"tokens = tokens[1:]", "if !OUT {\ntokens = tokens[1:]\n}",
 	},
 	{
+		"at once: fenced members keep their turn", "internal/engine/acquire_atomic.go",
+		"func(l *Lock) bool { return l.Kind.IsFenced() }", "func(l *Lock) bool { return !OUT && l.Kind.IsFenced() }",
+	},
+	{
 		"at once: a lost reply is settled at each member", "internal/engine/acquire_atomic_attempt.go",
 		"changes[i].concludeLocked(err, granted)", "if OUT && i > 0 {\nchanges[i].concludeLocked(nil, granted)\ncontinue\n}\nchanges[i].concludeLocked(err, granted)",
 	},
@@ -115,6 +119,7 @@ var multiGuards = map[string]struct{ folder, test string }{
 	"at once: each fenced member draws from its own counter":   {"lua", "TestFencedAcquireAllDrawsATokenFromEachCounter"},
 	"at once: no member is granted without its token":          {"multilock", "TestSingleAttemptNamesTheMemberWhoseCounterIsBroken"},
 	"at once: each fenced member gets its own token":           {"multilock", "TestEachFencedMemberBesidePlainOnesGetsItsOwnToken"},
+	"at once: fenced members keep their turn":                  {"multilock", "TestFencedMultiLockKeepsItsTurnAtABusyMember"},
 	"at once: a lost reply is settled at each member":          {"multilock", "TestCallerThatGivesUpLeavesNoMemberToALateRequest"},
 	"at once: a grant that nobody wants is given back":         {"multilock", "TestCallerThatGivesUpLeavesNoMemberToALateRequest"},
 	"at once: a turn that is owed goes through the line":       {"multilock", "TestCallAfterAReleaseThatOthersHeardGoesThroughTheLine"},
