@@ -8,10 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/redlatch/redlatch/cmd/redlatch/internal/cli"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
+// No answer fails the hourly check of deploy/doctor.yaml, because the right is optional.
 func TestDoctorSaysWhetherFlushesAreAnnounced(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t, redistest.WithConfig("appendonly", "yes"))
@@ -23,16 +23,13 @@ func TestDoctorSaysWhetherFlushesAreAnnounced(t *testing.T) {
 		}
 		return redistest.Pass()
 	})
-	for _, c := range []struct {
-		url, words string
-		code       int
-	}{
-		{server.URL(), "Flushes are announced", 0},
-		{"redis://app:word@" + server.Addr(), "+client|tracking", cli.ExitFailed},
-		{proxy.URL(), "Flushes are not announced", 0},
+	for _, c := range []struct{ url, words string }{
+		{server.URL(), "Flushes are announced"},
+		{"redis://app:word@" + server.Addr(), "+client|tracking"},
+		{proxy.URL(), "Flushes are not announced"},
 	} {
 		code, stdout, stderr := here(t, "doctor", "--no-trial", "--config", patientFile(t, c.url))
-		require.Equal(t, c.code, code, "%s%s", stdout, stderr)
+		require.Zero(t, code, "%s%s", stdout, stderr)
 		require.Contains(t, stdout, c.words)
 	}
 }

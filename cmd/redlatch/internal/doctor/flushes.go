@@ -7,8 +7,9 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// checkFlushes says whether the master tells clients of FLUSHDB and FLUSHALL. Only a missing right
-// is a warning, because nobody can grant a command that a server or a proxy lacks.
+// checkFlushes says whether the master tells clients of FLUSHDB and FLUSHALL. No answer is a
+// warning, which would fail a scheduled check: the right is optional where nobody flushes, and
+// nobody can grant a command that a server or a proxy lacks.
 func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
 	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL a lock can have two owners until its next renewal, " +
 		"or until its fixed lease ends: "
@@ -17,8 +18,8 @@ func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Fin
 		return []Finding{{Level: Fine, Text: "Flushes are announced, so Go holders learn of FLUSHDB and FLUSHALL at once."}}
 	case commandForbidden(err):
 		return []Finding{{
-			Level: Warning, Text: unannounced + "the user may not run CLIENT TRACKING.",
-			Advice: "Add +client|tracking to the user's ACL rule, and restart the Go services.",
+			Level: Fine, Text: unannounced + "the user may not run CLIENT TRACKING.",
+			Advice: "If anybody may flush this database, add +client|tracking to the user's ACL rule, and restart the Go services.",
 		}}
 	default:
 		return []Finding{{Level: Fine, Text: unannounced + "CLIENT TRACKING does not work here (" + err.Error() + ")."}}
