@@ -167,10 +167,11 @@ func TestDefaultBesideAnActiveProfileIsRefused(t *testing.T) {
 }
 
 func TestTextBeyondALimitOfTheReaderIsRefusedWithARemedyThatWorks(t *testing.T) {
-	merges := "m0: &m0 {database: 3}\n"
+	chain := []string{"m0: &m0 {database: 3}\n"}
 	for i := 1; i <= 20; i++ {
-		merges += fmt.Sprintf("m%d: &m%[1]d {<<: *m%d}\n", i, i-1)
+		chain = append(chain, fmt.Sprintf("m%d: &m%[1]d {<<: *m%d}\n", i, i-1))
 	}
+	merges := strings.Join(chain, "")
 	const database, inPlace, anchors = "spring.data.redis.database: ", "write the value in the place", `only ASCII letters, digits, "-" and "_"`
 	deep := "a: " + strings.Repeat("{a: ", 21) + "3" + strings.Repeat("}", 21) + "\n"
 	// The remedy replaces each "from" by "to".

@@ -54,6 +54,11 @@ func TestEachSpringProfileIsJudgedByItself(t *testing.T) {
 	}
 }
 
+var adviceByProfile = map[string]string{
+	"":    `, or with "default" if it has none`,
+	"prd": `; if "prd" is right, and has no settings, create the empty file "application-prd.yml"`,
+}
+
 func TestMissingOrMistypedProfileIsRefusedIfAnotherProfileMeansOtherLocks(t *testing.T) {
 	const (
 		base, ofProd = "single a.test:6379", "single a.test:6379 database=3"
@@ -106,11 +111,7 @@ func TestMissingOrMistypedProfileIsRefusedIfAnotherProfileMeansOtherLocks(t *tes
 			}
 			got, _, err := s.InGo(s.Write(t))
 			if c.want == refused {
-				advice := `, or with "default" if it has none`
-				if c.profile != "" {
-					advice = `; if "prd" is right, and has no settings, create the empty file "application-prd.yml"`
-				}
-				require.ErrorContains(t, err, refused+advice)
+				require.ErrorContains(t, err, refused+adviceByProfile[c.profile])
 				return
 			}
 			require.NoError(t, err)

@@ -26,7 +26,7 @@ import (
 const outageLease = 4 * time.Second
 
 // manualsFinally finds the body of a finally block in the manual.
-var manualsFinally = regexp.MustCompile(`(?ms)^\} finally \{\n(.*?)^\}`)
+var manualsFinally = regexp.MustCompile(`(?s)\n\} finally \{\n(.*?\n)\}`)
 
 // startOutage starts testdata/Outage.java with the manual's finally block.
 func startOutage(t *testing.T, url string) (io.Writer, *bufio.Scanner) {

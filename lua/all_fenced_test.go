@@ -32,7 +32,7 @@ func TestFencedAcquireAllDrawsATokenFromEachCounter(t *testing.T) {
 		require.Len(t, got.Tokens, 2)
 		require.GreaterOrEqual(t, got.Tokens[0], before*1000, "a missing counter follows the clock")
 		require.Equal(t, strconv.FormatInt(got.Tokens[0], 10), all[0].text(t, all[0].token))
-		require.EqualValues(t, int64(math.MaxInt64), got.Tokens[1])
+		require.Equal(t, int64(math.MaxInt64), got.Tokens[1])
 		ttl, err := all[0].do(t, "PTTL", all[0].token).AsInt64()
 		require.NoError(t, err)
 		require.Equal(t, idle > 0, ttl > lease.Milliseconds(), "the counter's TTL is %d", ttl)

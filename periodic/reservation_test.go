@@ -295,13 +295,14 @@ func TestReservationThatEndsInAnOutageIsNoLostLock(t *testing.T) {
 		for _, c := range []struct{ every, delay time.Duration }{
 			{time.Second, maxDelay}, {5 * time.Second, maxDelay}, {time.Minute, maxDelay}, {time.Minute, time.Second},
 		} {
-			for _, seconds := range []time.Duration{1, 2, 4, 5, 7, 20} {
-				fleetCase(t, fmt.Sprint(how, c.every, c.delay, seconds*time.Second), func(t *testing.T, f *fleet) {
+			for _, seconds := range []int{1, 2, 4, 5, 7, 20} {
+				lasts := time.Duration(seconds) * time.Second
+				fleetCase(t, fmt.Sprint(how, c.every, c.delay, lasts), func(t *testing.T, f *fleet) {
 					f.every(c.every)
 					seen := make(fixture.Events, 10000)
 					p := f.startOn(f.open(f.config, f.log.Option(), redlatch.WithObserver(seen)), periodic.WithMaxDelay(c.delay))
 					at(-100 * ms)
-					time.AfterFunc(seconds*time.Second, outage(f))
+					time.AfterFunc(lasts, outage(f))
 					at(max(c.every, 30*time.Second) + 700*ms)
 					p.stop()
 					require.NotEmpty(t, f.runs())

@@ -19,15 +19,15 @@ func commandLines(t *testing.T, pid string) string {
 	t.Helper()
 	line, err := os.ReadFile("/proc/" + pid + "/cmdline")
 	require.NoError(t, err)
-	all := strings.ReplaceAll(string(line), "\x00", " ") + "\n"
+	all := []string{strings.ReplaceAll(string(line), "\x00", " ") + "\n"}
 	processes, err := filepath.Glob("/proc/[0-9]*/status")
 	require.NoError(t, err)
 	for _, path := range processes {
 		if status, _ := os.ReadFile(path); strings.Contains(string(status), "\nPPid:\t"+pid+"\n") { // a process may have ended
-			all += commandLines(t, filepath.Base(filepath.Dir(path)))
+			all = append(all, commandLines(t, filepath.Base(filepath.Dir(path))))
 		}
 	}
-	return all
+	return strings.Join(all, "")
 }
 
 func TestNoProcessOfARunShowsThePasswordOfItsAddress(t *testing.T) {

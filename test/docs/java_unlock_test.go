@@ -38,7 +38,7 @@ func TestJavaProgramsAlwaysUnlockAndCatchALostLock(t *testing.T) {
 			programs[fmt.Sprint(d.path, ":", b.line)] = b.code
 		}
 	}
-	examples, err := filepath.Glob(filepath.Join(root, "examples/*/*.java"))
+	examples, err := filepath.Glob(filepath.Join(root, "examples", "*", "*.java"))
 	require.NoError(t, err)
 	require.NotEmpty(t, examples)
 	for _, path := range examples {

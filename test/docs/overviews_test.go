@@ -82,7 +82,7 @@ var assumed = map[string]assumptions{
 	"semaphore": {nil, "var export" + workFunc},
 	"sqltx": {
 		[]string{corePath + "/fencedlock/gate/sqlgate"},
-		"var sqlDB *sql.DB; var from, to, amount int64; var transfer func(context.Context, *sql.Tx, int64, int64, int64) error",
+		"var sqlDB *sql.DB; var from, to, amount int64; var transfer func(context.Context, *sql.Tx, ...int64) error",
 	},
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -260,7 +261,7 @@ func TestRestart_HoldersNoticeSoonAfterThePortOpens(t *testing.T) {
 		m := singleWithoutINFO(t)
 		var holds []*redlatch.Hold
 		for i := range 8 {
-			holds = append(holds, fixture.Take(t, rlock.New(fixture.Client(t, m.cfg, nil), fmt.Sprint(i)), redlatch.WithLease(time.Hour)))
+			holds = append(holds, fixture.Take(t, rlock.New(fixture.Client(t, m.cfg, nil), strconv.Itoa(i)), redlatch.WithLease(time.Hour)))
 		}
 		m.restartEmpty(t, 0)
 		time.Sleep(350 * time.Millisecond)

@@ -30,7 +30,6 @@ func holdForLong(t *testing.T, program string) (*redistest.Server, *peer) {
 
 // ignoresRecords checks that a record neither frees nor blocks a lock for another program.
 func ignoresRecords(t *testing.T, current, released string) {
-	t.Parallel()
 	server, holder := holdForLong(t, current)
 	other := start(t, released, server, "")
 	for _, lock := range longHolds {

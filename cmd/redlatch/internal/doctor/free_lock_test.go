@@ -8,9 +8,9 @@ import (
 )
 
 func TestFreeLock_GetsAWarningOnlyIfNearlyAllTriesTakeManyRoundTrips(t *testing.T) {
-	millis := func(all ...time.Duration) (list timings) {
+	millis := func(all ...int) (list timings) {
 		for _, n := range all {
-			list = append(list, n*time.Millisecond)
+			list = append(list, time.Duration(n)*time.Millisecond)
 		}
 		return list
 	}
