@@ -149,13 +149,13 @@ func (s sides) busyLock(t *testing.T) {
 	require.Equal(t, []string{job.dueText()}, s.runGo(t, job))
 }
 
-func (s sides) guardAndMark(t *testing.T) {
+func (s sides) attemptLockAndMark(t *testing.T) {
 	job := newDaily(t)
-	guard := fixture.Take(t, rlock.New(s.client, job.mark()))
+	attemptLock := fixture.Take(t, rlock.New(s.client, job.mark()))
 	began := time.Now()
 	require.Equal(t, skipped, s.java.runOnce(t, job.call))
 	require.Greater(t, time.Since(began), 900*time.Millisecond)
-	fixture.Release(t, guard)
+	fixture.Release(t, attemptLock)
 	require.Equal(t, []string{job.dueText()}, s.runGo(t, job))
 	require.False(t, s.javaWaits(t, job), "Java would keep the job's lock and Spring's thread in vain")
 }

@@ -40,7 +40,7 @@ func TestRunOnce(t *testing.T) {
 		t.Run("Java skips a run that Go has done", s.goFirst)
 		t.Run("both start together, and one does the run", s.race)
 		t.Run("a busy lock leaves the run to Go", s.busyLock)
-		t.Run("Java waits for the guard of Go, but not for a mark", s.guardAndMark)
+		t.Run("Java waits for the attempt lock of Go, but not for a mark", s.attemptLockAndMark)
 		t.Run("the mark has the latest due time, and outlasts the next", s.dueTimes)
 		t.Run("Go refuses some of Spring's lines, and reads others as other days", s.cronLines)
 		t.Run("a line that is never due only logs", s.neverDue)

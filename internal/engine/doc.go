@@ -195,8 +195,8 @@
 //
 // Package session gives each request a timeout, and package topology finds the master of its key. A
 // conn.Server has three connections for requests. A grant that replicas must acknowledge uses the
-// "exclusive" connection, which WAIT may block. Any other request uses the synchronous "lone"
-// connection if no request is in flight, and otherwise the shared, pipelined connection.
+// "exclusive" connection, which WAIT may block. Any other request uses the synchronous connection
+// if no request is in flight, and otherwise the shared, pipelined connection.
 //
 // # Tests
 //

@@ -121,8 +121,9 @@
 // connection is free, all queued writes are sent as a batch: one pipeline that ends with WAIT.
 //
 // That WAIT also covers earlier writes on other connections. So a renewal is sent first and
-// confirmed afterwards ([Master.Confirm]), and a release need not wait at all ([Master.Guard]).
-// WAIT needs a write on its own connection, so these cases queue a dummy write to an unused key.
+// confirmed afterwards ([Master.Confirm]), and a release need not wait at all
+// ([Master.Guard]). WAIT needs a write on its own connection, so these cases queue a dummy write to
+// an unused key.
 //
 // Batches never wait for voters. A separate goroutine runs the rounds, while writes need them.
 package replication

@@ -1,7 +1,7 @@
 package replication
 
-// Guarded is how many writes are guarded.
-func (m *Master) Guarded() int {
+// Unacked is how many writes are tracked.
+func (m *Master) Unacked() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.unacked.list)

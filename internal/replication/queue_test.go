@@ -12,7 +12,7 @@ func TestWritesThatAreWatchedAreBounded(t *testing.T) {
 	t.Parallel()
 	c := &Master{draining: true}
 	for range maxUnackedWrites + 1 {
-		require.True(t, c.guard(unackedWrite{}))
+		require.True(t, c.addUnacked(unackedWrite{}))
 	}
 	require.Len(t, c.unacked.list, maxUnackedWrites)
 }

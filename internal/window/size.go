@@ -138,7 +138,7 @@ func (s *sizer) budgetFor(now clock.Instant, r sample) time.Duration {
 
 // updateRenewable follows the slow reply r. The other bounds need late replies, and seconds of work
 // are queued by then. But a slow reply already shows the server's pace, if its request had others
-// before it. The delay of a lone request shows no pace, and must not throttle the next burst.
+// before it. The delay of a single request shows no pace, and must not throttle the next burst.
 func (s *sizer) updateRenewable(r sample, shortest time.Duration, callsWait bool) {
 	if r.inFlight >= spare {
 		s.renewable = int(float64(r.inFlight)*float64(s.renewalWait)/float64(r.trip-shortest)) + spare

@@ -85,7 +85,7 @@ func TestWindowAdmitsWhatARenewalCanWaitBehind(t *testing.T) {
 		for range 3 {
 			r.come(time.Second, ms, 1)
 			r.come(10*ms, 201*ms, 1)
-			assert.Equal(t, wide, r.size(r.now), "after a lone slow reply")
+			assert.Equal(t, wide, r.size(r.now), "after a single slow reply")
 			r.come(10*ms, 201*ms, 20) // 100 replies a second
 			assert.Equal(t, want+spare, r.size(r.now), lease)
 			r.observe(r.now, sample{trip: 201 * ms, inFlight: 1}, false)

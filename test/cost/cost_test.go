@@ -41,7 +41,7 @@ func TestUncontendedPairIsTwoScriptsAndNothingElse(t *testing.T) {
 		}
 		stats := r.Server.CommandStats(t)
 		require.EqualValues(t, 2*pairs, stats["evalsha"])
-		delete(stats, "hello") // of the connection for lone requests, which is made in the background
+		delete(stats, "hello") // of the synchronous connection, which is made in the background
 		require.LessOrEqual(t, stats["info"], int64(2), "that connection asks whom it has reached")
 		delete(stats, "info")
 		for name := range stats {

@@ -28,7 +28,7 @@ func TestReleaseOnMasterWithoutReplicasIsOverWhenItDies(t *testing.T) {
 		d.Release(d.Take(rlock.New(d.Client, d.nameOn(replicated)))) // it counts the replicas
 		d.Release(d.Take(d.Lock()))
 		d.master().Kill(t)
-		time.Sleep(2 * time.Second) // a guarded release would be in doubt by now
+		time.Sleep(2 * time.Second) // a tracked release would be in doubt by now
 		ctx, cancel := context.WithTimeout(t.Context(), fixture.Patience)
 		defer cancel()
 		require.NoError(t, d.Client.Shutdown(ctx))

@@ -324,7 +324,7 @@ func TestConnectionsToANameLeadToOneServer(t *testing.T) {
 			c.Servers, c.DNSMonitoringInterval = describe("redis://"+m.addr()), config.NoDNSMonitoring
 		})
 		m.move()
-		for range 3 { // a connection for lone requests is made beside the first of them
+		for range 3 { // a synchronous connection is made beside the first of them
 			hold := r.Take(r.Lock())
 			waiter := r.Start(r.Lock())
 			r.Release(hold)
@@ -363,7 +363,7 @@ func TestNameThatLeadsNowhereElseIsLeftAlone(t *testing.T) {
 				return names.timesAsked(m.name) >= due
 			}, "the name is not looked up again")
 			now := r.Server.Clients(t, "normal")
-			require.NotEmpty(t, now) // one for lone requests can have come later
+			require.NotEmpty(t, now) // a synchronous connection can have come later
 			require.Equal(t, connection[0].ID, now[0].ID)
 			require.Zero(t, logs.Count("name leads elsewhere"))
 			r.RequireNothingLeft()

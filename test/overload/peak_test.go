@@ -263,7 +263,7 @@ func TestConnectionWithLateRepliesIsNotReplaced(t *testing.T) {
 			s.relay.HideLimit()
 			s.open(1).relay.LimitScripts(2 * limit)
 			all := s.offer(load{deadline: deadline, work: 10 * ms, phases: []phase{{2 * limit, 25 * sec}}})
-			assert.EqualValues(t, 2, s.connections.Load(), "for shared requests, and for lone requests")
+			assert.EqualValues(t, 2, s.connections.Load(), "the shared connection, and the synchronous one")
 			assert.GreaterOrEqual(t, all.finishedRate(15*sec, 25*sec), 0.9*limit)
 		})
 	}

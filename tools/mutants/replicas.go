@@ -332,7 +332,7 @@ var replicaRules = []rule{
 		"&& !t.knowsOfPromotion(now, w)", "&& (OUT || !t.knowsOfPromotion(now, w))",
 	},
 	{
-		"replicas: a release stays guarded while one may be the master", "internal/replication/acks.go",
+		"replicas: a release stays tracked while one may be the master", "internal/replication/acks.go",
 		"case s == replaced:", "case s == replaced && OUT:\nreturn acked, m.noteVerdict(err)\ncase s == replaced:",
 	},
 	{
@@ -492,7 +492,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a backup is none":                                      {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: a bystander's acknowledgement is no copy":              {"internal/replication", "TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete"},
 	"replicas: one that loads is not there":                           {"internal/replication", "TestGrantWaitsForACopyWhileAReplicaIsThere"},
-	"replicas: a release stays guarded while one may be the master":   {"test/failover", "TestNothingIsLostInAPlannedFailover"},
+	"replicas: a release stays tracked while one may be the master":   {"test/failover", "TestNothingIsLostInAPlannedFailover"},
 	"replicas: a renewal waits for no whole round":                    {"internal/replication", "TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes"},
 	"replicas: bystanders alone need no voter":                        {"internal/replication", "TestBystanderFillsUpADemandButStandsInForNoReplica"},
 	"replicas: a bystander stands in for no demanded one":             {"internal/replication", "TestBystanderFillsUpADemandButStandsInForNoReplica"},

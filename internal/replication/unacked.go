@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// ackCheckDelay is how long guarded writes wait for the WAIT of a grant, which would cover them
+	// ackCheckDelay is how long tracked writes wait for the WAIT of a grant, which would cover them
 	// too, before they get their own WAIT. ackRetryDelay applies instead after the replicas have
 	// failed to acknowledge them.
 	ackCheckDelay = 100 * time.Millisecond
 	ackRetryDelay = time.Second
-	// maxUnackedWrites limits the guarded writes at one master. Further writes are not guarded.
+	// maxUnackedWrites limits the tracked writes at one master. Further writes are not tracked.
 	maxUnackedWrites = 20_000
 )
 
@@ -44,7 +44,7 @@ func (u *unackedWrites) stop() {
 	}
 }
 
-// ackState is what a batch has shown about the guarded writes that ran before it. If a batch takes
+// ackState is what a batch has shown about the tracked writes that ran before it. If a batch takes
 // two pipelines, the higher value applies.
 type ackState int
 
@@ -56,18 +56,18 @@ const (
 
 // Guard tracks a write that this master has just executed, such as a release, until replicas have
 // acknowledged it. Guard does not block. The WAIT of the next grant covers the write. If no grant
-// comes soon, the Master sends one dummy write and WAIT for all guarded writes.
+// comes soon, the Master sends one dummy write and WAIT for all tracked writes.
 //
 // lost is called once if a failover may have undone the write, so that the caller can check at the
 // new master. That is the case if the master dies, is closed or loses the key's hash slot before
 // the acknowledgement. A broken exclusive connection counts as the master's death. lost must not
 // block. It is not called after the time until, if the master never had replicas, or if
-// maxUnackedWrites writes were guarded already.
+// maxUnackedWrites writes were tracked already.
 func (m *Master) Guard(key string, until time.Time, lost func()) {
-	if m.needsNoGuard() {
+	if m.cannotFailOver() {
 		return
 	}
-	if !m.guard(unackedWrite{key: key, until: until, lost: lost}) {
+	if !m.addUnacked(unackedWrite{key: key, until: until, lost: lost}) {
 		lost()
 	}
 }
@@ -106,11 +106,12 @@ func (m *Master) moveDummy(job *commit) bool {
 	return false
 }
 
-// needsNoGuard reports whether no replica can take over, so that no failover can undo a write.
-func (m *Master) needsNoGuard() bool { return m.NeedsNoWait() && m.Replicas() < layout.Traces }
+// cannotFailOver reports whether no replica can take over, so that no failover can undo a write.
+func (m *Master) cannotFailOver() bool { return m.NeedsNoWait() && m.Replicas() < layout.Traces }
 
-// guard adds w to the guarded writes, if there is room. It returns false if the Master is closed.
-func (m *Master) guard(w unackedWrite) bool {
+// addUnacked adds w to the tracked writes, if there is room. It returns false if the Master is
+// closed.
+func (m *Master) addUnacked(w unackedWrite) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -125,7 +126,7 @@ func (m *Master) guard(w unackedWrite) bool {
 	return true
 }
 
-// scheduleAckCheckLocked schedules a dummy write whose WAIT covers the guarded writes, unless that
+// scheduleAckCheckLocked schedules a dummy write whose WAIT covers the tracked writes, unless that
 // is scheduled already. It does nothing while drain runs, because drain calls it when it finishes.
 func (m *Master) scheduleAckCheckLocked() {
 	u := &m.unacked
@@ -150,15 +151,15 @@ func (m *Master) scheduleAckCheckLocked() {
 	})
 }
 
-// updateGuarded applies a batch's result to the guarded writes. It drops the writes that are
+// updateUnacked applies a batch's result to the tracked writes. It drops the writes that are
 // acknowledged or expired, or reports all as lost if the master is gone. lastCovered is the number
 // of the last write that the batch's WAIT covers.
-func (m *Master) updateGuarded(batch []*commit, lastCovered int64, state ackState) {
+func (m *Master) updateUnacked(batch []*commit, lastCovered int64, state ackState) {
 	if state == masterGone {
 		m.reportAllLost()
 		return
 	}
-	now, needless := time.Now(), m.needsNoGuard() // Guard may have run before this was known
+	now, needless := time.Now(), m.cannotFailOver() // Guard may have run before this was known
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if state == acked || slices.ContainsFunc(batch, func(job *commit) bool { return job.background }) {
@@ -169,10 +170,10 @@ func (m *Master) updateGuarded(batch []*commit, lastCovered int64, state ackStat
 	})
 }
 
-// reportAllLost reports all guarded writes as lost.
+// reportAllLost reports all tracked writes as lost.
 func (m *Master) reportAllLost() { m.reportLost(func(unackedWrite) bool { return true }) }
 
-// reportLost removes the matching guarded writes, and calls lost for each that has not expired.
+// reportLost removes the matching tracked writes, and calls lost for each that has not expired.
 func (m *Master) reportLost(matches func(unackedWrite) bool) {
 	now := time.Now()
 	var lost, rest []unackedWrite

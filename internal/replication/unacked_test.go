@@ -58,7 +58,7 @@ func (r *replicated) grants(name, owner string, granted bool) {
 	require.Equal(r, granted, grant.Acquired)
 }
 
-func (r *replicated) watched() int { return r.node().Writes.Guarded() }
+func (r *replicated) watched() int { return r.node().Writes.Unacked() }
 
 func (r *replicated) eventually(so func() bool, complaint string) {
 	r.Helper()
