@@ -21,7 +21,7 @@ const (
 	Kryo5
 	// Jackson is JsonJacksonCodec. An ObjectMapper of the application can encode differently.
 	Jackson
-	// Jackson3 is JsonJackson3Codec of Redisson 4.
+	// Jackson3 is JsonJackson3Codec of Redisson 4, with its default ObjectMapper.
 	Jackson3
 )
 

@@ -6,11 +6,16 @@
 #
 # The rules keep your labels, such as "namespace". Rules about a lock add up the processes of a
 # service. If further labels differ between your processes, add them beside "instance, pod".
+#
+# RedlatchLongWaits, RedlatchNoneAcquired and RedlatchStuckWaiters suggest a stuck lock after about
+# 10 minutes. They ignore timeouts at latches and at a semaphore.New, which have no holder. They can
+# mistake a contended fair, spin or grouped lock for a stuck one.
 groups:
   - name: redlatch
     rules:
       # increase() misses a counter whose first sample is above 0. So this rule and the next two
       # also compare the counter with its earlier value. last_over_time() bridges failed scrapes.
+      # This rule can still miss a loss shortly before or after a process restarts.
       - alert: RedlatchLockLost
         expr: >-
           increase(redlatch_holds_ended_total{result="lost"}[5m]) > 0
@@ -158,6 +163,7 @@ groups:
           description: A server does not answer. Its locks stay taken until their leases end.
 
       # Over 5 % of the calls get their turn too late: for the lock, or for the work under the lock.
+      # The calls must reach a deadline or WithWait. If callers hang up first, at most the log warns.
       - alert: RedlatchHotLock
         expr: >-
           sum without (instance, pod, result, cause) (rate(redlatch_calls_total{cause="hot lock"}[2m]))
