@@ -132,8 +132,9 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 	@scripts/setup.sh go redis
 	@REDLATCH_ENDURANCE_PAIRS=$(PAIRS) go test -count=1 -v -timeout 4h -run 'NothingGrows|ThousandsOfWaiters|LargestHolds' ./test/cost ./embedded
 
+# Go 1.26 sometimes reports the end of the fuzzing time as a failure (golang/go#75804).
 fuzz: ## run every fuzz test for SECONDS=n each
-	@scripts/fuzz.sh "$(SECONDS)"
+	@GOTOOLCHAIN=$(NEWER_GO) scripts/fuzz.sh "$(SECONDS)"
 
 bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 17 minutes
 	@scripts/setup.sh go redis java maven
