@@ -36,7 +36,8 @@ comma := ,
 test-long: export REDLATCH_LONG = 1
 test-long: ## what make test-all shortens, at its full size and all with the race detector
 	@scripts/setup.sh go cc redis conda
-	@$(call tested,.,long,$(TESTFLAGS) -timeout 3h $(filter-out ./test/docs,$(WITHOUT_RACE)) $$(scripts/packages-with.sh 'size[.]Of'))
+	@$(call tested,.,long,$(TESTFLAGS) -timeout 3h $(filter-out ./test/docs,$(WITHOUT_RACE)) ./internal/wait \
+		$$(scripts/packages-with.sh 'size[.]Of'))
 	@$(call tested,test/thirdparty,long-miniredis,$(TESTFLAGS) ./miniredis)
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
