@@ -74,7 +74,8 @@ func (all observers) observeFrom(i int, e event.Event) {
 	}
 	seen := newEvent(e)
 	var taken []context.Context
-	if seen.Context, taken = e.Contexts(); i < len(taken) && taken[i] != nil {
+	seen.Context, taken = e.Contexts()
+	if i < len(taken) && taken[i] != nil {
 		seen.Context = &withCaptured{seen.Context, taken[i]}
 	}
 	all[i].Observe(seen)

@@ -160,7 +160,8 @@ func (w *watchdog) takeDue(due []*hold) (all []*hold, more bool) {
 		if r.state != idle || r.due > now && (len(due) == 0 || r.due > now.Add(w.session.Config.LockWatchdogTimeout/60)) {
 			return due, false
 		}
-		if r.due = clock.Never; r.needsCheck || h.watchedAt(now) {
+		r.due = clock.Never
+		if r.needsCheck || h.watchedAt(now) {
 			h.beginRenewalLocked(now)
 			due = append(due, h)
 		}

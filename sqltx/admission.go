@@ -46,7 +46,8 @@ func admissionsOf(hold *redlatch.Hold) ([]admission, error) {
 func appendFenced(all []admission, hold ref.Holder) (_ []admission, err error) {
 	if composed, ok := hold.(ref.Composed); ok {
 		for _, member := range composed.Members() {
-			if all, err = appendFenced(all, member); err != nil {
+			all, err = appendFenced(all, member)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -69,7 +69,8 @@ func (l *locker) Lock() {
 			<-l.inside
 		}
 	}()
-	if l.hold, err = l.acquire(); err != nil {
+	l.hold, err = l.acquire()
+	if err != nil {
 		panic(err)
 	}
 }

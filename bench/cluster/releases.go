@@ -66,7 +66,8 @@ func (all releases) look(master *redistest.Node) (done bool, err error) {
 	}
 	answered, done := time.Now(), true
 	for i, left := range reply.List() {
-		if r := &all[i]; left.Int() != -2 {
+		r := &all[i]
+		if left.Int() != -2 {
 			r.leaseEnds, done = asked.Add(time.Duration(left.Int()-1)*time.Millisecond), false
 		} else if r.gone.IsZero() {
 			r.gone = answered

@@ -20,7 +20,8 @@ func (r report) addedTo(earlier report) report {
 	apart, rows := &runOfPart{r.Machine, r.Load}, []result(nil)
 	for _, c := range comparisons {
 		row := r.comparison(c.name)
-		if row.Apart = apart; len(row.Entries) == 0 {
+		row.Apart = apart
+		if len(row.Entries) == 0 {
 			row = earlier.comparison(c.name)
 		}
 		if len(row.Entries) > 0 {

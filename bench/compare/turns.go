@@ -153,7 +153,8 @@ func (c *comparison) enter(ctx context.Context, p plan, l *libraries.Library, ad
 // for longer before: first with many callers, which makes the most calls, and then as in its turns.
 func (p *player) warmUp(ctx context.Context, jvm time.Duration) error {
 	load := p.load
-	if load.Time = min(load.Time, time.Second); load.Names > 0 {
+	load.Time = min(load.Time, time.Second)
+	if load.Names > 0 {
 		load.Time /= 5 // enough to connect, and to load the scripts
 	}
 	var loads []libraries.Load

@@ -39,11 +39,13 @@ func toolTable(ctx context.Context, size load) (_ string, err error) {
 	if _, err = execute(ctx, "go", "-C", "..", "build", "-o", l.program, "./cmd/redlatch"); err != nil {
 		return "", err
 	}
-	if l.cluster, err = redistest.LaunchCluster(ctx, redistest.WithReplicas(0), redistest.Steady()); err != nil {
+	l.cluster, err = redistest.LaunchCluster(ctx, redistest.WithReplicas(0), redistest.Steady())
+	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, l.cluster.Close()) }()
-	if l.client, err = redlatch.Open(ctx, config.Config{Servers: l.cluster.Servers()}); err != nil {
+	l.client, err = redlatch.Open(ctx, config.Config{Servers: l.cluster.Servers()})
+	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, l.client.Close()) }()

@@ -156,7 +156,8 @@ func (l *lab) compare(ctx context.Context, bc benchCase, length time.Duration, r
 	}
 	c.benchCase = bc
 	if !c.alone && c.fleet.has(golang) {
-		if c.inJava, err = measure(c.fleet.inJava()); err != nil {
+		c.inJava, err = measure(c.fleet.inJava())
+		if err != nil {
 			return c, err
 		}
 	}

@@ -95,7 +95,8 @@ func serve(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		if answer, err = j.run(ctx, all); err != nil {
+		answer, err = j.run(ctx, all)
+		if err != nil {
 			return err
 		}
 	}
@@ -196,7 +197,8 @@ func (j job) run(ctx context.Context, all *clients) (sections []section, err err
 	}
 	locks := make([]enter, len(open))
 	for i, c := range open {
-		if locks[i], err = j.entrance(ctx, c); err != nil {
+		locks[i], err = j.entrance(ctx, c)
+		if err != nil {
 			return nil, err
 		}
 	}

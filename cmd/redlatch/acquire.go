@@ -92,7 +92,8 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) (err
 	if err := f.CompleteConfig(&cfg); err != nil {
 		return err
 	}
-	if name, err = f.LockName(cfg, name, f.Options.Kind); err != nil {
+	name, err = f.LockName(cfg, name, f.Options.Kind)
+	if err != nil {
 		return err
 	}
 	signals := make(chan os.Signal, 16)
@@ -119,7 +120,8 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) (err
 	bounded, cancel := context.WithTimeout(ctx, locking.ReleaseTimeout)
 	defer cancel()
 	out := issued{Kind: f.Options.Kind, Lease: locks.Millis(f.lease), Token: hold.Token()}
-	if out.Ticket, err = hold.Detach(bounded, f.lease); err != nil {
+	out.Ticket, err = hold.Detach(bounded, f.lease)
+	if err != nil {
 		_ = acquirer.Release(client, hold) // fails if the hold has already ended
 		return cli.Exit(cli.ExitUnavailable, err)
 	}

@@ -90,7 +90,8 @@ worker, in the order in which they became known, and last the verdict.
 func (f *demoFlags) complete(std cli.Stdio) error {
 	o := &f.options
 	var err error
-	if o.Kind, err = demo.KindNamed(f.kind); err != nil {
+	o.Kind, err = demo.KindNamed(f.kind)
+	if err != nil {
 		return cli.Usagef("--kind: %w", err)
 	}
 	if o.Name == "" {
@@ -109,7 +110,8 @@ func (f *demoFlags) complete(std cli.Stdio) error {
 		o.Lease = min(max(o.For/5, demo.MinLease), longestLease)
 	}
 	if f.NamesServer() {
-		if o.Servers, err = f.Config(std.Say); err != nil {
+		o.Servers, err = f.Config(std.Say)
+		if err != nil {
 			return err
 		}
 	} else if flags := f.Typed(); flags != "" {

@@ -71,7 +71,8 @@ func (c *Conn) acquireSlot(ctx context.Context) (inFlightSlot, error) {
 		if err != nil {
 			return inFlightSlot{}, c.connector.server.NotSent(err)
 		}
-		if c, err = c.connector.conn(ctx); err != nil {
+		c, err = c.connector.conn(ctx)
+		if err != nil {
 			return inFlightSlot{}, err
 		}
 	}

@@ -62,7 +62,8 @@ func (s *Server) Reach(ctx context.Context) (loading bool, err error) {
 	ctx = context.WithValue(AsUrgent(ctx), probeKey{}, true)
 	for range 2 { // retry once, because a connection can break while the server is healthy
 		var c *Conn
-		if c, err = s.Conn(ctx); err == nil {
+		c, err = s.Conn(ctx)
+		if err == nil {
 			result := c.Do(ctx, c.B().Ping().Build())
 			loading, err = reply.Of(result.Error()).Kind == reply.Loading, result.NonRedisError()
 		}

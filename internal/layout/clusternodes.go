@@ -61,15 +61,18 @@ func ReadClusterNodes(reply, asked string) ([]ClusterNode, error) {
 			n = ClusterNode{}
 		}
 		n.ID, n.Self, n.Master = fields[0], slices.Contains(flags, "myself"), slices.Contains(flags, "master")
-		if n.Failed = strings.Contains(","+fields[2], ",fail"); !n.Master {
+		n.Failed = strings.Contains(","+fields[2], ",fail")
+		if !n.Master {
 			n.Follows = fields[3]
 		}
 		ping, _ := strconv.ParseInt(fields[4], 10, 64)
 		n.Overdue = ping > 0 && now-ping > 1000
-		if n.Epoch, err = strconv.ParseUint(fields[6], 10, 64); err != nil {
+		n.Epoch, err = strconv.ParseUint(fields[6], 10, 64)
+		if err != nil {
 			return nil, fmt.Errorf("CLUSTER NODES: the epoch %q is no number", clip.Text(fields[6]))
 		}
-		if n.Slots, err = readSlots(fields[8:]); err != nil {
+		n.Slots, err = readSlots(fields[8:])
+		if err != nil {
 			return nil, err
 		}
 		if nodes = append(nodes, n); len(nodes) > maxNodes {

@@ -44,7 +44,8 @@ func (c SentinelCount) Next(now time.Time, views []View, configured int) Sentine
 	case anew >= c.Voters:
 		c.Voters, c.confirmed = max(c.Voters, least), now
 	}
-	if c.Forgettable = 0; largest > certain {
+	c.Forgettable = 0
+	if largest > certain {
 		c.Forgettable = c.Voters - certain
 	}
 	return c

@@ -27,7 +27,8 @@ var commands = make(map[string]command)
 
 // commandOf finds a command, however its name is written.
 func commandOf(name string) (c command, known bool) {
-	if c, known = commands[name]; !known {
+	c, known = commands[name]
+	if !known {
 		c, known = commands[strings.ToLower(name)]
 	}
 	return c, known

@@ -129,7 +129,8 @@ func zadd(s *Server, args []string) any {
 	scores := make([]float64, len(args)/2)
 	for i := range scores {
 		var valid bool
-		if scores[i], valid = parseScore(args[2*i+1]); !valid {
+		scores[i], valid = parseScore(args[2*i+1])
+		if !valid {
 			return notFloat
 		}
 	}

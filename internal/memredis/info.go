@@ -93,7 +93,8 @@ func role(s *Server, _ []string) any {
 	}
 	online := []any{}
 	for _, r := range s.replicas {
-		if host, port, _ := net.SplitHostPort(r.link.Address); r.acked >= 0 || r.copied {
+		if r.acked >= 0 || r.copied {
+			host, port, _ := net.SplitHostPort(r.link.Address)
 			online = append(online, []any{host, port, strconv.FormatInt(shown(r.acked), 10)})
 		}
 	}

@@ -106,7 +106,8 @@ func plainList(items []any) []any {
 	list := make([]any, len(items))
 	for i, item := range items {
 		value, err := plain(item)
-		if list[i] = value; err != nil {
+		list[i] = value
+		if err != nil {
 			list[i] = err
 		}
 	}

@@ -70,7 +70,8 @@ func (c *Session) work() error {
 			return err
 		}
 		c.reply(c.server.execute(c, args))
-		if c.offset = c.server.offset; c.waits != nil {
+		c.offset = c.server.offset
+		if c.waits != nil {
 			c.server.askReplicas()
 		}
 	}

@@ -99,7 +99,8 @@ func (m *addressMonitor) run() {
 		}
 		foundMaster := m.checkAsPlanned(plan)
 		settled := !n.isMaster() || foundMaster && !n.Writes.ReplicaList().Incomplete
-		if again = nil; !settled && time.Since(last) < recheckPeriod {
+		again = nil
+		if !settled && time.Since(last) < recheckPeriod {
 			again = time.After(time.Since(last)/8 - maxBackoff)
 		}
 	}

@@ -47,7 +47,8 @@ func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool
 		return r, false
 	}
 	text, err := results[0].ToString()
-	if r.Total, known = layout.Info(text).ScriptTime(); !known {
+	r.Total, known = layout.Info(text).ScriptTime()
+	if !known {
 		if !reply.Of(err).Temporary() {
 			support.skipInfoUntil = time.Now().Add(loadRetryDelay)
 		}

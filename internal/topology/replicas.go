@@ -67,7 +67,8 @@ func (t *Topology) watchReplicas() {
 			t.startAddressChecks()
 		case <-time.After(t.pauseBeforeSurvey()):
 		}
-		if n := t.Master(""); t.Replicates() {
+		n := t.Master("")
+		if t.Replicates() {
 			n.Writes.Survey()
 		} else {
 			t.surveyLone(n)

@@ -57,7 +57,8 @@ func (t *Topology) JoinIgnoring(channel, ignored string) *Subscription {
 
 func (t *Topology) join(channel string, wake chan struct{}, read func(message string)) *Subscription {
 	s := &Subscription{topology: t, channel: channel, wake: wake}
-	if s.node, s.mode = t.serving(channel); s.node == nil {
+	s.node, s.mode = t.serving(channel)
+	if s.node == nil {
 		t.RequestRefresh()
 		return s
 	}

@@ -142,7 +142,8 @@ func (w *Waiter[C]) recordRefusalLocked(sent clock.Instant) {
 	now := w.session.Now()
 	w.roundTrip = now.Sub(sent)
 	w.wokenForDeadlinePoll = false
-	if e := &w.queue.evidence; !w.behindOrphan() {
+	e := &w.queue.evidence
+	if !w.behindOrphan() {
 		e.setTaken(now)
 	} else if !e.taken() {
 		// Redis has replied, so any outage is over. But the refusal does not prove that another owner

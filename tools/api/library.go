@@ -23,10 +23,12 @@ func describeLibrary(ctx context.Context, modules []*module, promised promises) 
 				continue
 			}
 			var err error
-			if packages[p.folder], err = m.importer.Import(p.ImportPath); err != nil {
+			packages[p.folder], err = m.importer.Import(p.ImportPath)
+			if err != nil {
 				return nil, fmt.Errorf("read the types of %s: %w", p.folder, err)
 			}
-			if offered[p.folder], err = describeTelemetry(ctx, m, p); err != nil {
+			offered[p.folder], err = describeTelemetry(ctx, m, p)
+			if err != nil {
 				return nil, err
 			}
 		}

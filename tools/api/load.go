@@ -73,7 +73,8 @@ func loadModule(ctx context.Context, root, dir string, standard map[string]*type
 	m := &module{dir: dir}
 	var wanted []string
 	for _, p := range all {
-		if p.folder = filepath.ToSlash(strings.TrimPrefix(p.Dir, root+string(filepath.Separator))); p.Dir == root {
+		p.folder = filepath.ToSlash(strings.TrimPrefix(p.Dir, root+string(filepath.Separator)))
+		if p.Dir == root {
 			p.folder = rootName
 		}
 		if p.isForUsers() || isOfTool(p) {

@@ -73,7 +73,8 @@ func describe(ctx context.Context, root string, promised promises) (promises, er
 	}
 	for _, m := range modules {
 		if m.has(toolFolder) {
-			if offered[toolFolder], err = describeTool(ctx, m); err != nil {
+			offered[toolFolder], err = describeTool(ctx, m)
+			if err != nil {
 				return nil, err
 			}
 		}

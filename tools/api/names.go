@@ -118,7 +118,8 @@ func (p printer) name(t *types.Named) string {
 
 func (p printer) signature(s *types.Signature) string {
 	parameters, results := p.tuple(s.Params()), p.tuple(s.Results())
-	if last := len(parameters) - 1; s.Variadic() {
+	if s.Variadic() {
+		last := len(parameters) - 1
 		parameters[last] = "..." + strings.TrimPrefix(parameters[last], "[]")
 	}
 	text := strings.TrimSpace(p.typeParameters(s.TypeParams())) + "(" + strings.Join(parameters, ", ") + ")"

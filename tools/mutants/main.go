@@ -146,7 +146,8 @@ func printTable(ctx context.Context, finders [][]*finder, only string) (missed e
 	found := make([]chan string, len(rules))
 	free := make(chan struct{}, runtime.NumCPU())
 	for i, r := range rules {
-		if found[i] = make(chan string, 1); r.chosenBy(only) {
+		found[i] = make(chan string, 1)
+		if r.chosenBy(only) {
 			go func() {
 				free <- struct{}{}
 				found[i] <- cmp.Or(find(ctx, finders[i], i+1), notFound)

@@ -68,7 +68,8 @@ func mutate(read func(file string) (string, error)) (files map[string]string, er
 	change := func(file, from, to string) error {
 		text, known := files[file]
 		if !known {
-			if text, err = read(file); err != nil {
+			text, err = read(file)
+			if err != nil {
 				return fmt.Errorf("read a file: %w", err)
 			}
 		}

@@ -61,7 +61,8 @@ func failedPackage(name string, written map[string]excerpt) string {
 		if !ok || output.paused {
 			continue
 		}
-		if line := "did not end: " + test; hasSubtest(written, key) {
+		line := "did not end: " + test
+		if hasSubtest(written, key) {
 			parents = append(parents, line)
 		} else {
 			running = append(running, line)

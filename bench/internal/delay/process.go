@@ -37,7 +37,8 @@ func Spawn(ctx context.Context, server string, roundTrip time.Duration, scripts 
 	p.command.Env = append(os.Environ(), serverEnv+"="+server, roundTripEnv+"="+roundTrip.String(),
 		scriptsEnv+"="+strconv.Itoa(scripts), "GOMAXPROCS=64")
 	p.command.Stderr = os.Stderr
-	if p.stdin, err = p.command.StdinPipe(); err != nil {
+	p.stdin, err = p.command.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	stdout, err := p.command.StdoutPipe()

@@ -78,7 +78,8 @@ func redlatchFootprint(ctx context.Context, s Servers, holds int) (f Footprint, 
 		return f, err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	if f.WaiterBytes, f.GoroutineBytes, err = waiterBytes(ctx, client); err != nil {
+	f.WaiterBytes, f.GoroutineBytes, err = waiterBytes(ctx, client)
+	if err != nil {
 		return f, err
 	}
 	names := make([]string, holds)

@@ -90,7 +90,8 @@ func redlatchProcesses(ctx context.Context, s Servers) (takers []taker, err erro
 		t := &processTaker{command: exec.CommandContext(context.WithoutCancel(ctx), program)} //nolint:gosec // it is this very program
 		t.command.Env = append(os.Environ(), masterEnv+"="+s.Master)
 		t.command.Stderr = os.Stderr
-		if t.stdin, err = t.command.StdinPipe(); err != nil {
+		t.stdin, err = t.command.StdinPipe()
+		if err != nil {
 			return takers, err
 		}
 		stdout, err := t.command.StdoutPipe()

@@ -81,7 +81,10 @@ func (f Files) Parse(text, file string, flat bool) []*Document {
 		var fault *javafile.Fault
 		if flat {
 			docs = Parse(text, file, f.Budget)
-		} else if docs, fault = ParseYAML(text, file, f.Budget); fault != nil {
+		} else {
+			docs, fault = ParseYAML(text, file, f.Budget)
+		}
+		if fault != nil {
 			f.FailIn(file, fault)
 			return nil
 		}

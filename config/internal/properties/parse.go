@@ -31,7 +31,8 @@ func Parse(text, file string, budget *javafile.Budget) []*Document {
 				docs = append(docs, NewDocument(budget))
 			}
 		case line[0] == '#' || line[0] == '!':
-			if commentBefore = line[0]; len(doc.Properties) == 0 && len(docs) > 1 {
+			commentBefore = line[0]
+			if len(doc.Properties) == 0 && len(docs) > 1 {
 				docs = docs[:len(docs)-1] // a "#---" line before a comment does not start a document
 			}
 		default:

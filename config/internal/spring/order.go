@@ -82,7 +82,8 @@ func (r *service) processImports(n *node, now phase) {
 			}
 		}
 	}
-	if n.imports[now] = added; now == afterProfiles {
+	n.imports[now] = added
+	if now == afterProfiles {
 		n.imports[now] = append(n.takeProfileFiles(), added...)
 	}
 	r.activate(added, now)

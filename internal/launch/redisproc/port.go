@@ -32,11 +32,13 @@ func FreePort() (int, error) {
 		port := lowestPort + rand.IntN(portLimit-lowestPort)
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		var reservation net.PacketConn
-		if reservation, err = net.ListenPacket("udp", address); err != nil {
+		reservation, err = net.ListenPacket("udp", address)
+		if err != nil {
 			continue
 		}
 		var l net.Listener
-		if l, err = Listen(address); err != nil {
+		l, err = Listen(address)
+		if err != nil {
 			_ = reservation.Close()
 			continue
 		}

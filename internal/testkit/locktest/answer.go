@@ -123,7 +123,8 @@ func unconfirmedReleaseIsNoOtherOwner(s *suite) {
 	s.isOutage(err)
 	s.NotContains(err.Error(), "released")
 	end()
-	if hold, err = s.lock(p).Lock(context.Background(), redlatch.WithWait(time.Millisecond)); err != nil {
+	hold, err = s.lock(p).Lock(context.Background(), redlatch.WithWait(time.Millisecond))
+	if err != nil {
 		s.isOutage(err)
 	} else {
 		s.Release(hold)

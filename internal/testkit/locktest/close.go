@@ -175,7 +175,8 @@ func shutdown(ctx context.Context, p *Process) <-chan error {
 	go func() {
 		var first error
 		for _, c := range p.Clients {
-			if err := c.Shutdown(ctx); first == nil {
+			err := c.Shutdown(ctx)
+			if first == nil {
 				first = err
 			}
 		}

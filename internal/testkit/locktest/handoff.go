@@ -80,7 +80,8 @@ var handOffPromises = []promise{
 		for round := 0; round < 8 || longest < limit; round++ {
 			s.Less(round, 200, "the longest series was %d of %d", longest, limit)
 			var cost map[string]int64
-			if hold, cost = s.passOn(p, hold); cost["publish"] > 0 {
+			hold, cost = s.passOn(p, hold)
+			if cost["publish"] > 0 {
 				series = 0
 				continue
 			}

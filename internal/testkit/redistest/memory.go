@@ -157,7 +157,8 @@ func (r *memoryRun) accept() {
 		}
 		c := &memoryClient{id: id, conn: conn, channels: make(map[string]bool)}
 		r.change(func() {
-			if r.clients[id] = c; r.killed {
+			r.clients[id] = c
+			if r.killed {
 				_ = conn.Close()
 			}
 		})

@@ -38,7 +38,8 @@ func (r *memoryRun) answer(c *memoryClient, cmd []string) bool {
 		replies := make([]any, len(c.queue))
 		for i, queued := range c.queue {
 			var err error
-			if replies[i], err = r.redis.Do(queued...); err != nil {
+			replies[i], err = r.redis.Do(queued...)
+			if err != nil {
 				replies[i] = err
 			}
 		}

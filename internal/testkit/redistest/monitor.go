@@ -86,7 +86,8 @@ func parseMonitored(line string) (Command, error) {
 	db, client, _ := strings.Cut(origin, " ")
 	c := Command{Client: client}
 	var err error
-	if c.DB, err = strconv.Atoi(db); err != nil {
+	c.DB, err = strconv.Atoi(db)
+	if err != nil {
 		return malformed()
 	}
 	for rest != "" {

@@ -70,7 +70,8 @@ func launchRelay(addr, target string) (*Relay, error) {
 	}
 	var err error
 	for range 20 {
-		if r.addr, err = freeAddress(); err != nil {
+		r.addr, err = freeAddress()
+		if err != nil {
 			return nil, err
 		}
 		if err = r.listen(); err == nil {

@@ -57,7 +57,8 @@ func startWatch[T any](
 			var reply Reply
 			var item T
 			var ok bool
-			if reply, err = c.receive("a watch"); err == nil {
+			reply, err = c.receive("a watch")
+			if err == nil {
 				item, ok, err = read(reply)
 			}
 			w.add(item, ok, err)

@@ -62,7 +62,8 @@ func Services() []Service {
 		}
 		for i, part := range parts[1:] {
 			name, content, _ := strings.Cut(part, "\n")
-			if s.Files[name] = content + "\n"; i == 0 {
+			s.Files[name] = content + "\n"
+			if i == 0 {
 				s.Load = name
 			}
 		}

@@ -42,7 +42,8 @@ func (v *View) OpenWith(ctx context.Context, std cli.Stdio, read func(warn func(
 			return nil, err
 		}
 	}
-	if v.OpenedConfig, err = read(std.Say); err != nil {
+	v.OpenedConfig, err = read(std.Say)
+	if err != nil {
 		return nil, err
 	}
 	servers, err = locks.Open(ctx, v.OpenedConfig, typed)

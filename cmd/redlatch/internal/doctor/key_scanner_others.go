@@ -44,7 +44,8 @@ func (k *keyScanner) sampleOthers(ctx context.Context) error {
 		o.unread = slices.DeleteFunc(page.Elements, func(key string) bool { return o.noLock[place{key, o.database}] })
 	}
 	keys := o.unread[:min(len(o.unread), othersRead)]
-	if o.unread = o.unread[len(keys):]; len(keys) == 0 {
+	o.unread = o.unread[len(keys):]
+	if len(keys) == 0 {
 		return nil
 	}
 	results, err := k.someFields(ctx, o.database, keys)

@@ -51,7 +51,8 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 		if a.watched() {
 			a.Report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
 		}
-		if hold, err = a.waitOutOutage(ctx, try, err); !mustWait(err) {
+		hold, err = a.waitOutOutage(ctx, try, err)
+		if !mustWait(err) {
 			return hold, err
 		}
 		a.verbosef("the server works again")

@@ -158,12 +158,14 @@ func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
 	}
 	l.permits = heldOf(slices.Concat(c.first, c.last), now)
 	for _, p := range l.permits {
-		if l.TTL = max(l.TTL, p.Lease); p.Lease == NoTTL {
+		l.TTL = max(l.TTL, p.Lease)
+		if p.Lease == NoTTL {
 			l.Counter.Unleased++
 		}
 	}
 	out, over := len(c.first), len(c.first)-len(heldOf(c.first, now))
-	if l.Counter.Partial = out == holdersShown; len(c.last) > 0 && !c.uncounted {
+	l.Counter.Partial = out == holdersShown
+	if len(c.last) > 0 && !c.uncounted {
 		out, over, l.Counter.Unleased, l.Counter.Partial = c.out, c.over, int64(c.endless+c.overflowed), false
 	}
 	l.Counter.Value, l.Counter.Held = value+int64(over), int64(out-over)
@@ -183,7 +185,8 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return nil
 	}
 	found, unread, err := s.counters(ctx, n, []string{d.Name})
-	if d.unread = unread > 0; len(found) == 0 { // read the value again: the last waiter or holder may have changed it
+	d.unread = unread > 0
+	if len(found) == 0 { // read the value again: the last waiter or holder may have changed it
 		return cmp.Or(err, s.readValue(ctx, n, d))
 	}
 	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), holdersShown)]

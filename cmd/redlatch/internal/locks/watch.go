@@ -86,7 +86,8 @@ func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Du
 	defer stop()
 	w.listener.catchUp(ctx) // subscribe before the first read, so that no later message is missed
 	var err error
-	if w.last, err = s.inspect(ctx, name, fewConnections); err != nil {
+	w.last, err = s.inspect(ctx, name, fewConnections)
+	if err != nil {
 		return unlessEnded(ctx, err)
 	}
 	for _, e := range changes(&Details{}, &w.last) {

@@ -101,7 +101,8 @@ func FitTable(cells [][]string, width int) []string {
 	for i, row := range cells {
 		var line strings.Builder
 		for column, text := range row {
-			if text = printable.Line(text); cells[0][column] == "WAITING" { // keep the start, which has the count
+			text = printable.Line(text)
+			if cells[0][column] == "WAITING" { // keep the start, which has the count
 				text = ansi.Truncate(text, widths[column], "…")
 			}
 			line.WriteString(padded(shortened(text, widths[column]), widths[column]))
