@@ -22,6 +22,17 @@ install() {
     --prefix "$prefix" --override-channels --channel conda-forge "golangci-lint=$version"
 }
 
+# The linter analyses the source of each dependency, and SQLite's is the largest by far. Our code
+# imports it only to register the driver, so an empty package changes no finding. A use of one of
+# its names would fail here as a compile error.
+replace_sqlite() {
+  local empty=$PWD/.build/lint-sqlite
+  mkdir -p "$empty"
+  echo 'module modernc.org/sqlite' >"$empty/go.mod"
+  echo 'package sqlite' >"$empty/sqlite.go"
+  go work edit -replace "modernc.org/sqlite=$empty" "$1"
+}
+
 # The linter keeps a cache for each go.mod, so one run for each module would analyse the standard
 # library and rueidis each time. A workspace makes it one run. Modules are found by their go.mod, so
 # that a new one can't be forgotten. tools stays outside: its newer dependencies would replace those
@@ -33,6 +44,7 @@ run() {
   for module in $modules; do folders+=("$PWD/$module") packages+=("$module/..."); done
   rm -f "$workspace"
   GOWORK=$workspace go work init "${folders[@]}"
+  replace_sqlite "$workspace"
   GOWORK=$workspace "$linter" run "$@" "${packages[@]}" || status=1
   (cd tools && "$linter" run "$@" ./...) || status=1
   return "$status"
