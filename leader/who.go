@@ -13,11 +13,12 @@ import (
 	"github.com/redlatch/redlatch/internal/upkeep"
 )
 
-// Leader is who leads at one moment. The zero Leader is nobody. Leaders can be compared with ==.
+// Leader identifies the process that leads at one moment. The zero Leader means that nobody leads.
+// Leaders can be compared with ==.
 type Leader struct {
 	Owner redlatch.Owner
-	// Note is the text that it has given to Run by redlatch.WithNote, such as its address. A leader
-	// in Java has none.
+	// Note is the text that the leader has given to Run by redlatch.WithNote, such as its address. A
+	// leader in Java has no note.
 	Note string
 }
 

@@ -14,38 +14,40 @@ import (
 // until now, and has done that run. Only in the first case does Redis have a mark of the due time
 // before, which lasts for as long as the default delay.
 
-// skipped is the number of the mark that a skipped due time gets. It keeps nobody from that run.
-// Without this mark, a process that always starts just after the due time would never do a run.
-const skipped = 0
+// skipMarkNumber is the number of the mark that a skipped due time gets. That mark does not prevent
+// the run. Without this mark, a process that always starts just after the due time would never do a
+// run.
+const skipMarkNumber = 0
 
 const skipWarning = "a job skips the due time before its start, because another program may have done that run; " +
 	"WithMaxDelay makes such a run up"
 
 // markLateStart marks a due time as skipped if its delay was over at the start. Otherwise a deploy
-// across a new job's first due time would lose that run. A failure costs no more than that.
+// across a new job's first due time would lose that run. If the mark can't be set, only that run is
+// at risk.
 func (o *occurrence) markLateStart(ctx context.Context) {
-	if !o.unproven || o.state == stateDue || o.isLast {
+	if !o.mayHaveRunElsewhere || o.state == stateDue || o.isLast {
 		return
 	}
 	if set, err := o.job.hasMark(ctx, o.due); err == nil && !set {
-		_ = o.setMark(ctx, skipped)
+		_ = o.setMark(ctx, skipMarkNumber)
 	}
 }
 
-// checkPrevious gives up the first attempt of an unproven run, unless Redis has a mark of the due
-// time before.
-func (o *occurrence) checkPrevious(ctx context.Context) error {
-	if !o.unproven || o.state != stateDue {
+// skipUnlessPreviousMarked gives up the first attempt of a run that another program may have done,
+// unless Redis has a mark of the due time before.
+func (o *occurrence) skipUnlessPreviousMarked(ctx context.Context) error {
+	if !o.mayHaveRunElsewhere || o.state != stateDue {
 		return nil
 	}
 	j := o.job
 	known, err := j.hasMark(ctx, latest(j.schedule, o.due.Add(-lookBack), o.due.Add(-time.Nanosecond)))
 	if known || err != nil {
-		o.unproven = !known
+		o.mayHaveRunElsewhere = !known
 		return err
 	}
-	o.miss()
-	loggedByAnother := errors.Is(o.setMark(ctx, skipped), redlatch.ErrNotAcquired)
+	o.markMissed()
+	loggedByAnother := errors.Is(o.setMark(ctx, skipMarkNumber), redlatch.ErrNotAcquired)
 	// A frequent job would warn at each first start, although its next run is as good as a late run.
 	if nextIsFar := o.isLast || o.deadline.Before(o.next); nextIsFar && !loggedByAnother {
 		j.warn(skipWarning, "due", o.due)
@@ -59,7 +61,7 @@ func (j *Job) hasMark(ctx context.Context, due time.Time) (bool, error) {
 	if due.IsZero() {
 		return true, nil
 	}
-	for _, mark := range []*rlock.Lock{j.mark(due, j.attempts), j.numberedMark(due, 1), j.numberedMark(due, skipped)} {
+	for _, mark := range []*rlock.Lock{j.mark(due, j.attempts), j.numberedMark(due, 1), j.numberedMark(due, skipMarkNumber)} {
 		if set, err := mark.IsLocked(ctx); set || err != nil {
 			return set, err
 		}

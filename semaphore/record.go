@@ -12,7 +12,8 @@ import (
 
 var _ upkeep.HasLasting = (*watchdog)(nil)
 
-// VisitLasting is upkeep.HasLasting.
+// VisitLasting implements upkeep.HasLasting: it calls visitLocked for each live hold of permits
+// that began at or before the instant began.
 func (w *watchdog) VisitLasting(began clock.Instant, visitLocked func(h upkeep.Lasting, since, leaseEnd clock.Instant)) {
 	upkeep.VisitHolds(w.session, maps.Keys(w.holds), func(h *hold) {
 		if h.Since <= began {
@@ -21,8 +22,8 @@ func (w *watchdog) VisitLasting(began clock.Instant, visitLocked func(h upkeep.L
 	})
 }
 
-// Holder is part of upkeep.Lasting.
+// Holder implements upkeep.Lasting: it returns the id of the hold's first permit.
 func (h *hold) Holder() string { return luacall.PermitDigits(firstID(h.ids)) }
 
-// LeftLocked is part of upkeep.Lasting.
-func (h *hold) LeftLocked() bool { return errors.Is(h.Why, fault.ErrClosed) && !h.stopped }
+// LeftLocked implements upkeep.Lasting: it reports whether Close has left the permits to expire.
+func (h *hold) LeftLocked() bool { return errors.Is(h.Why, fault.ErrClosed) && !h.releasedAfterClose }

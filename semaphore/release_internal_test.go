@@ -18,11 +18,11 @@ func TestRepetitionsOfAReleaseShareNoState(t *testing.T) {
 		server := redistest.Start(t)
 		permits := NewExpirable(fixture.Open(t, server.URL()), "exports", Total(1))
 		r := ref.Get(fixture.Take(t, permits)).(*hold).newRelease(0)
-		r.untouched = true
-		for _, retry := range []*counter.BackgroundRetry{r.later(), r.later()} {
+		r.ticketUnspent = true
+		for _, retry := range []*counter.BackgroundRetry{r.retryInBackground(), r.retryInBackground()} {
 			require.NoError(t, retry.Await(t.Context()))
 		}
-		require.True(t, r.untouched, "a repetition has written to the first release")
+		require.True(t, r.ticketUnspent, "a repetition has written to the first release")
 		fixture.IsFree(t, permits)
 	})
 }

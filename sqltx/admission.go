@@ -13,11 +13,11 @@ import (
 	"github.com/redlatch/redlatch/multilock"
 )
 
-// fenceOf has the fence of each lock that a Fences has made. A hold leads back to its lock, so the
-// fence is found through any wrapper, multi-lock or ticket.
-var fenceOf sideTable[session.Resource, fence]
+// fencesByLock stores the fence of each lock that a Fences has made. A hold leads back to its lock,
+// so the fence is found through any wrapper, multi-lock or ticket.
+var fencesByLock sideTable[session.Resource, fence]
 
-// admission is a token, and the fence that must admit it before the work.
+// admission is a lock's token, together with the fence that must accept the token before the work.
 type admission struct {
 	name  string
 	fence fence
@@ -25,7 +25,7 @@ type admission struct {
 }
 
 // admissionsOf returns an admission for each fenced lock of a hold, or an error if a token can't be
-// checked. The order is that of the names, in which two transactions can't deadlock.
+// checked. The result is sorted by name, so that two transactions can't deadlock on the fences.
 func admissionsOf(hold *redlatch.Hold) ([]admission, error) {
 	all, err := appendFenced(nil, ref.Get(hold))
 	if len(all) == 0 || err != nil {
@@ -35,7 +35,7 @@ func admissionsOf(hold *redlatch.Hold) ([]admission, error) {
 	for i, a := range all {
 		all[i].token = tokens[a.name]
 		if all[i].token == 0 {
-			return nil, severalCounters(a.name)
+			return nil, severalCountersError(a.name)
 		}
 	}
 	slices.SortFunc(all, func(a, b admission) int { return cmp.Compare(a.name, b.name) })
@@ -58,16 +58,16 @@ func appendFenced(all []admission, hold ref.Holder) (_ []admission, err error) {
 	}
 	if onServer, ok := hold.(upkeep.Hold); ok {
 		resource, _ := onServer.Resource()
-		if its, found := fenceOf.load(resource); found {
+		if its, found := fencesByLock.load(resource); found {
 			return append(all, admission{name: hold.Name(), fence: its}), nil
 		}
 	}
-	return nil, noFence(hold.Name())
+	return nil, noFenceError(hold.Name())
 }
 
-// checkFenced finds the errors of admissionsOf before the lock is taken. It can't see through a
-// user's own Locker, so admissionsOf has the last word. seen has the multi-locks that are checked
-// already, because repeats can double the number of members at each level.
+// checkFenced returns the errors of admissionsOf early, before the lock is taken. It can't look
+// inside a user's own Locker, so admissionsOf checks again. seen has the multi-locks that are
+// checked already, because repeats can double the number of members at each level.
 func checkFenced(lock redlatch.Locker, inRedLock bool, seen map[*multilock.Lock]bool) error {
 	inner, _ := ref.Unwrap(lock)
 	if multi, ok := inner.(*multilock.Lock); ok && !seen[multi] {
@@ -84,20 +84,20 @@ func checkFenced(lock redlatch.Locker, inRedLock bool, seen map[*multilock.Lock]
 		return nil
 	}
 	if inRedLock {
-		return severalCounters(inside.Name)
+		return severalCountersError(inside.Name)
 	}
-	if _, found := fenceOf.load(&inside.Resource); !found {
-		return noFence(inside.Name)
+	if _, found := fencesByLock.load(&inside.Resource); !found {
+		return noFenceError(inside.Name)
 	}
 	return nil
 }
 
-func noFence(name string) error {
+func noFenceError(name string) error {
 	return fmt.Errorf("sqltx: nothing would check the token of the fenced lock %q; "+
 		"get that lock from the Locker of InRows or InTable", clip.Text(name))
 }
 
-func severalCounters(name string) error {
+func severalCountersError(name string) error {
 	return fmt.Errorf("sqltx: the fenced lock %q is in a RedLock or on several servers, whose tokens no fence can compare; "+
 		"take it on one server", clip.Text(name))
 }

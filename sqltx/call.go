@@ -22,20 +22,21 @@ const (
 	inDoubt // the transaction may have committed
 )
 
-const endedByWork = "the function has called Commit or Rollback, which only Run may do"
+const endedByWorkReason = "the function has called Commit or Rollback, which only Run may do"
 
-// call is one Run. Only the caller's goroutine uses it.
-type call[Tx any] struct {
+// runCall stores the state of one call of Run. Only the caller's goroutine uses that state.
+type runCall[Tx any] struct {
 	pool   Pool[Tx]
 	caller context.Context
 	work   func(context.Context, Tx) error
 
-	stage stage
-	doubt string // the reason for inDoubt; a text, because the result must not match the cause
+	stage       stage
+	doubtReason string // the reason for inDoubt; a text, because the result must not match the cause
 }
 
-// transact runs under the lock. ctx is the context of the hold.
-func (c *call[Tx]) transact(ctx context.Context) (err error) {
+// transact begins the transaction, runs the work, and commits or rolls back. It runs under the
+// lock. ctx is the context of the hold.
+func (c *runCall[Tx]) transact(ctx context.Context) (err error) {
 	hold := redlatch.HoldOf(ctx)
 	ref.Get(hold).Links().NoteWork(c.work, lifetime.ForWork)
 	admissions, err := admissionsOf(hold)
@@ -52,29 +53,29 @@ func (c *call[Tx]) transact(ctx context.Context) (err error) {
 		return fmt.Errorf("sqltx: begin: %w", err)
 	}
 
-	undo := watch(ctx, tx)
+	undo := watchForRollback(ctx, tx)
 	defer func() { // also after a panic
 		if errors.Is(undo.finish(), sql.ErrTxDone) {
-			c.stage, c.doubt = inDoubt, endedByWork
+			c.stage, c.doubtReason = inDoubt, endedByWorkReason
 			if err != nil {
-				c.doubt += "; it has returned: " + err.Error()
+				c.doubtReason += "; it has returned: " + err.Error()
 			}
 		}
 	}()
 	if err := c.admitAndWork(ctx, tx, admissions); err != nil {
-		return withEnd(ctx, err)
+		return withContextError(ctx, err)
 	}
 	if err := hold.Err(); err != nil { // reads the clock, and so knows of a pause before ctx does
 		return err
 	}
-	if !undo.callOff() {
+	if !undo.cancelForCommit() {
 		return ctx.Err()
 	}
 	return c.commit(hold, tx)
 }
 
 // begin begins a transaction with the context txCtx, which abandon cancels if ctx ends meanwhile.
-func (c *call[Tx]) begin(ctx, txCtx context.Context, abandon func()) (Transaction[Tx], error) {
+func (c *runCall[Tx]) begin(ctx, txCtx context.Context, abandon func()) (Transaction[Tx], error) {
 	detach := context.AfterFunc(ctx, abandon)
 	tx, err := c.pool.Begin(txCtx)
 	if detach() {
@@ -86,7 +87,7 @@ func (c *call[Tx]) begin(ctx, txCtx context.Context, abandon func()) (Transactio
 	return nil, ctx.Err() // the driver has seen a cancellation, also in place of a deadline
 }
 
-func (c *call[Tx]) admitAndWork(ctx context.Context, tx Transaction[Tx], admissions []admission) error {
+func (c *runCall[Tx]) admitAndWork(ctx context.Context, tx Transaction[Tx], admissions []admission) error {
 	for _, a := range admissions {
 		if err := a.fence.admit(ctx, tx, a.token); err != nil {
 			return err
@@ -100,9 +101,9 @@ func (c *call[Tx]) admitAndWork(ctx context.Context, tx Transaction[Tx], admissi
 	return c.work(ctx, tx.Handle(ctx))
 }
 
-// withEnd makes an error match the end of ctx. Drivers report that end as a broken connection, or
-// as a transaction that is over.
-func withEnd(ctx context.Context, err error) error {
+// withContextError makes err match the error of ctx, if ctx has ended. Drivers report a
+// cancellation as a broken connection, or as a transaction that is over.
+func withContextError(ctx context.Context, err error) error {
 	if end := ctx.Err(); end != nil && !errors.Is(err, end) {
 		return fmt.Errorf("%w: %w", end, err)
 	}

@@ -12,29 +12,29 @@ import (
 	"github.com/redlatch/redlatch"
 )
 
-// lastWait is how long Run waits for an answer of the database on which no lock depends.
-const lastWait = time.Second
+// finalAnswerTimeout is how long Run waits for an answer of the database on which no lock depends.
+const finalAnswerTimeout = time.Second
 
 var errNoAnswer = errors.New("the database has not answered, and both the hold and the context have ended")
 
-// commit commits, and sets the call's last stage.
-func (c *call[Tx]) commit(hold *redlatch.Hold, tx Transaction[Tx]) error {
+// commit commits the transaction, and sets the call's last stage.
+func (c *runCall[Tx]) commit(hold *redlatch.Hold, tx Transaction[Tx]) error {
 	err := awaitCommit(c.caller, hold, inBackground(tx.Commit))
 	if err == nil {
 		c.stage = committed
 		return nil
 	}
 	if errors.Is(err, sql.ErrTxDone) {
-		c.stage, c.doubt = inDoubt, endedByWork
+		c.stage, c.doubtReason = inDoubt, endedByWorkReason
 	} else if !provesRollback(sqlState(err)) {
-		c.stage, c.doubt = inDoubt, "commit: "+err.Error()
+		c.stage, c.doubtReason = inDoubt, "commit: "+err.Error()
 	}
 	return fmt.Errorf("sqltx: commit: %w", err)
 }
 
-// awaitCommit waits for the answer as long as it matters to anybody. While the hold lasts, a
-// release would let the next holder read before the commit. While the caller waits, the answer
-// spares the caller a doubt.
+// awaitCommit waits for the database's answer to the commit, until both the hold and the caller's
+// context have ended. While the hold lasts, a release would let the next holder read before the
+// commit. While the caller waits, the answer can save the caller from ErrMaybeCommitted.
 func awaitCommit(caller context.Context, hold *redlatch.Hold, answer <-chan error) error {
 	for _, ended := range []<-chan struct{}{caller.Done(), hold.Lost()} {
 		select {
@@ -80,7 +80,7 @@ func awaitBriefly(answer <-chan error) error {
 	select {
 	case err := <-answer:
 		return err
-	case <-time.After(lastWait):
+	case <-time.After(finalAnswerTimeout):
 		return errNoAnswer
 	}
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/redlatch/redlatch/multilock"
 )
 
-// Key is the type of what follows the prefix in a lock's name. An integer is decimal there, as in
-// Java, even if its type has a String method. Pass a UUID as the string that Java makes of it.
+// Key is the type of the part of a lock's name that follows the prefix. An integer is decimal
+// there, as in Java, even if its type has a String method. Pass a UUID as the string that Java
+// makes of it.
 type Key interface {
 	~string | ~int | ~int16 | ~int32 | ~int64 | ~uint | ~uint16 | ~uint32 | ~uint64
 }
@@ -39,23 +40,23 @@ type Fences[K Key] struct {
 // InRows sends nothing. It returns an error if client is nil, if t is invalid, or if the client has
 // the fences of this prefix in another place. It can be called again with the same place.
 func InRows[K Key](client *redlatch.Client, prefix string, t sqlgate.Table) (*Fences[K], error) {
-	return tie[K](client, prefix, t, false)
+	return newFences[K](client, prefix, t, false)
 }
 
 // InTable keeps the fences in t, a table of fences, which gets a row for each lock's name. Package
 // sqlgate defines that table. Use InTable if the work inserts or deletes the locked rows, or if
 // they have composite keys. Many prefixes can share t. The errors are those of [InRows].
 func InTable[K Key](client *redlatch.Client, prefix string, t sqlgate.Table) (*Fences[K], error) {
-	return tie[K](client, prefix, t, true)
+	return newFences[K](client, prefix, t, true)
 }
 
-// place is where the fences of a prefix are.
-type place struct {
+// fencePlace describes the table that stores the fences of one prefix.
+type fencePlace struct {
 	table  sqlgate.Table // with its defaults
 	byName bool          // the table is a table of fences
 }
 
-func (p place) String() string {
+func (p fencePlace) String() string {
 	constructor := "InRows"
 	if p.byName {
 		constructor = "InTable"
@@ -63,10 +64,10 @@ func (p place) String() string {
 	return fmt.Sprintf("%s of %v's %s(%s, %s)", constructor, p.table.Dialect, p.table.Name, p.table.Key, p.table.Fence)
 }
 
-// placesOf has, for each client, a map from prefixes to their places.
-var placesOf sideTable[redlatch.Client, *sync.Map]
+// placesByClient stores for each client a map from prefixes to the places of their fences.
+var placesByClient sideTable[redlatch.Client, *sync.Map]
 
-func tie[K Key](client *redlatch.Client, prefix string, t sqlgate.Table, byName bool) (*Fences[K], error) {
+func newFences[K Key](client *redlatch.Client, prefix string, t sqlgate.Table, byName bool) (*Fences[K], error) {
 	if ref.Get(client) == nil {
 		return nil, errors.New("sqltx: the client is nil or empty; get it from redlatch.Open")
 	}
@@ -75,8 +76,8 @@ func tie[K Key](client *redlatch.Client, prefix string, t sqlgate.Table, byName 
 		return nil, err
 	}
 	t.Key, t.Fence = cmp.Or(t.Key, "id"), cmp.Or(t.Fence, "fence")
-	wanted := place{t, byName}
-	if known, _ := placesOf.attach(client, new(sync.Map)).LoadOrStore(prefix, wanted); known != wanted {
+	wanted := fencePlace{t, byName}
+	if known, _ := placesByClient.attach(client, new(sync.Map)).LoadOrStore(prefix, wanted); known != wanted {
 		return nil, fmt.Errorf("sqltx: the locks %q already have their fences %v, so those %v would not stop their late holders; "+
 			"use the first place for all work under these locks", prefix, known, wanted)
 	}
@@ -100,17 +101,17 @@ func (f *Fences[K]) Locker(keys ...K) redlatch.Locker {
 }
 
 func (f *Fences[K]) lock(key K) redlatch.Locker {
-	name := f.prefix + spell(key)
+	name := f.prefix + formatKey(key)
 	lock, its := fencedlock.New(f.client, name), fence{f.gate, key, f.byName}
 	if f.byName {
 		its.key = name
 	}
-	fenceOf.attach(&ref.LockOf(lock).Resource, its)
+	fencesByLock.attach(&ref.LockOf(lock).Resource, its)
 	return lock
 }
 
-// spell returns a key as Java writes it into a name.
-func spell[K Key](key K) string {
+// formatKey returns a key as Java writes it into a name.
+func formatKey[K Key](key K) string {
 	switch value := reflect.ValueOf(key); {
 	case value.CanInt():
 		return strconv.FormatInt(value.Int(), 10)
@@ -123,13 +124,13 @@ func spell[K Key](key K) string {
 
 // fence is the row in which the database checks the tokens of one lock.
 type fence struct {
-	gate    *sqlgate.Gate
-	key     any
-	inserts bool // a missing row is inserted
+	gate              *sqlgate.Gate
+	key               any
+	insertsMissingRow bool // a missing row is inserted
 }
 
 func (f fence) admit(ctx context.Context, tx sqlgate.Driver, token int64) error {
-	if f.inserts {
+	if f.insertsMissingRow {
 		return f.gate.AdmitOrInsertWith(ctx, tx, f.key, token)
 	}
 	return f.gate.UpdateWith(ctx, tx, f.key, token, nil)

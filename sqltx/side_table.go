@@ -10,7 +10,8 @@ import (
 // locks need no fields for SQL. A value must not refer to its K, or neither would be freed.
 type sideTable[K, V any] struct{ values sync.Map } // weak.Pointer[K] → V
 
-// attach gives owner the value, unless owner has one already. It returns the value that owner has.
+// attach gives owner the value, unless owner has a value already. It returns the value that owner
+// has.
 func (t *sideTable[K, V]) attach(owner *K, value V) V {
 	key := weak.Make(owner)
 	stored, existed := t.values.LoadOrStore(key, value)

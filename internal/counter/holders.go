@@ -8,15 +8,15 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// holdersRead bounds the reply of Holders.
-const holdersRead = 100
+// maxHoldersRead is the largest number of permits that Holders returns.
+const maxHoldersRead = 100
 
-// Contended is part of upkeep.Contended.
+// Contended implements upkeep.Contended: it returns the counter's resource, which has no variant.
 func (c *Counter) Contended() (r *session.Resource, variant string) { return &c.Resource, "" }
 
-// Holders is part of upkeep.Contended. It returns the ids of an expirable semaphore's permits.
+// Holders implements upkeep.Contended: it returns the ids of an expirable semaphore's permits.
 func (c *Counter) Holders(ctx context.Context) ([]string, error) {
-	permits, err := session.Call(ctx, c.Session, luacall.PermitsHeld(c.Keys, holdersRead, c.Session.Wall()))
+	permits, err := session.Call(ctx, c.Session, luacall.PermitsHeld(c.Keys, maxHoldersRead, c.Session.Wall()))
 	ids := make([]string, len(permits))
 	for i, p := range permits {
 		ids[i] = luacall.PermitDigits(p.ID)

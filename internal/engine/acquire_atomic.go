@@ -61,20 +61,20 @@ type atomicAcquisition struct {
 	ownerStates []*ownerState // the owner's state for each lock, indexed like locks
 	params      acquire.Params
 	caller      context.Context // the caller's context; a grant that arrives after it is done is released
-	values      context.Context // the caller's context without cancellation, for holds and events
-	waiting     context.Context // the caller's context, with the wait limit (if any) as a deadline
+	uncancelled context.Context // the caller's context without cancellation, for holds and events
+	waitContext context.Context // the caller's context, with the wait limit (if any) as a deadline
 	deadline    time.Time       // deadline of the waiting context; zero if it has none
 	requests    session.CallContext
 	began       clock.Instant
 	credit      session.Credit
 
-	holds     []*Hold       // the call's result; nil until an attempt succeeds
-	roundTrip time.Duration // duration of the last request; 0 until a request was sent
-	obstacle  int           // index of the lock that blocked the last attempt; 0 if none did
-	metOwner  bool          // the obstacle had an owner, and not only waiters of this client
-	firstBusy *Lock         // the first lock that made the call wait; nil if it has not waited
-	throttled bool          // event.Throttled has been reported
-	blame     wait.Blame    // has no time behind owners: the polls take at most a quarter of the wait
+	holds          []*Hold       // the call's result; nil until an attempt succeeds
+	roundTrip      time.Duration // duration of the last request; 0 until a request was sent
+	blockingIndex  int           // index of the lock that blocked the last attempt; 0 if none did
+	blockedByOwner bool          // the blocking lock had an owner, and not only waiters of this client
+	firstBusy      *Lock         // the first lock that made the call wait; nil if it has not waited
+	throttled      bool          // event.Throttled has been reported
+	blame          wait.Blame    // why the call waited; omits the polls, which take at most a quarter of the wait
 }
 
 // AcquireAtomic takes several locks for one owner with one script: all of them, or none. If a lock
@@ -100,18 +100,18 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 	params.Member = true
 	a := &atomicAcquisition{
 		engine: e, locks: locks, params: locks[0].WithDefaults(params), began: e.now(),
-		caller: ctx, waiting: ctx, values: locks[0].Capture(context.WithoutCancel(ctx)),
+		caller: ctx, waitContext: ctx, uncancelled: locks[0].Capture(context.WithoutCancel(ctx)),
 	}
 	if params.Wait > 0 {
 		var cancel context.CancelFunc
-		a.waiting, cancel = lifetime.WithDeadline(ctx, time.Now().Add(params.Wait), nil)
+		a.waitContext, cancel = lifetime.WithDeadline(ctx, time.Now().Add(params.Wait), nil)
 		defer cancel()
 	}
-	if !a.awaitOneScript(keys) {
+	if !a.mayUseOneScript(keys) {
 		return AtomicResult{Outcome: AtomicDeclined}
 	}
-	a.deadline = wait.DeadlineOf(a.waiting)
-	a.requests = e.session.NewCallContext(a.waiting)
+	a.deadline = wait.DeadlineOf(a.waitContext)
+	a.requests = e.session.NewCallContext(a.waitContext)
 	a.credit.Begin(&a.requests, a.deadline)
 	defer a.requests.End()
 	if a.admit() != nil { // the client was closed meanwhile; Acquire reports that
@@ -124,7 +124,7 @@ func AcquireAtomic(ctx context.Context, locks []*Lock, params acquire.Params) At
 	if outcome != AtomicDeclined { // after a decline, the caller's Acquire calls report the events
 		a.reportResult(err)
 	}
-	return AtomicResult{Outcome: outcome, Holds: a.holds, Err: err, Index: a.obstacle}
+	return AtomicResult{Outcome: outcome, Holds: a.holds, Err: err, Index: a.blockingIndex}
 }
 
 // isOpen reports whether the client has connected to its servers, and is neither draining nor
@@ -173,13 +173,13 @@ func (a *atomicAcquisition) run() (AtomicOutcome, error) {
 		return AtomicAcquired, nil
 	case status == atomicAttemptDeclined, a.shouldDecline(err):
 		return AtomicDeclined, nil
-	case status == atomicAttemptBusy && a.metOwner && a.caller.Err() != nil:
-		return AtomicFailed, a.engine.nameOtherOwner(a.waitOverError(), a.locks[a.obstacle], a.ownerStates[a.obstacle])
+	case status == atomicAttemptBusy && a.blockedByOwner && a.caller.Err() != nil:
+		return AtomicFailed, a.engine.nameOtherOwner(a.waitOverError(), a.locks[a.blockingIndex], a.ownerStates[a.blockingIndex])
 	case status == atomicAttemptBusy:
 		return AtomicFailed, a.waitOverError()
 	default:
 		a.engine.awaitCleanUp(&a.requests, a.ownerStates...)
-		return AtomicFailed, a.describe(err)
+		return AtomicFailed, a.errorForCaller(err)
 	}
 }
 
@@ -196,11 +196,11 @@ func (a *atomicAcquisition) mayPoll() bool {
 func (a *atomicAcquisition) awaitNextPoll() bool {
 	e := a.engine
 	if a.firstBusy == nil {
-		a.firstBusy = a.locks[a.obstacle]
+		a.firstBusy = a.locks[a.blockingIndex]
 	}
 	waited := e.now().Sub(a.began)
 	budget := maxPollTime
-	if deadline, ok := a.waiting.Deadline(); ok {
+	if deadline, ok := a.waitContext.Deadline(); ok {
 		budget = min(budget, (waited+time.Until(deadline))/4)
 	}
 	mean := max(a.roundTrip, minPollDelay, waited/16)
@@ -209,7 +209,7 @@ func (a *atomicAcquisition) awaitNextPoll() bool {
 		return false
 	}
 	e.mu.Lock()
-	admitted := e.pollers.add(a, a.locks[a.obstacle].Key)
+	admitted := e.pollers.add(a, a.locks[a.blockingIndex].Key)
 	e.mu.Unlock()
 	if !admitted {
 		return false
@@ -220,7 +220,7 @@ func (a *atomicAcquisition) awaitNextPoll() bool {
 	select {
 	case <-timer.C:
 		return true
-	case <-a.waiting.Done():
+	case <-a.waitContext.Done():
 	case <-e.session.Rejecting(session.ClassNewCall):
 	}
 	return false
@@ -234,7 +234,7 @@ func (a *atomicAcquisition) awaitNextPoll() bool {
 // rejected the script for several locks, or the connection broke. It also declines after the error
 // of a token counter, because only a separate request tells which lock that counter belongs to.
 func (a *atomicAcquisition) shouldDecline(err error) bool {
-	if a.waiting.Err() != nil {
+	if a.waitContext.Err() != nil {
 		return false
 	}
 	badCounter := fault.IsOtherThing(err) || reply.Of(err).Kind == reply.NoToken
@@ -253,14 +253,14 @@ func (a *atomicAcquisition) waitOverError() error {
 // stopReason returns waitOverError once the caller's context is done or the wait limit has expired,
 // and nil before.
 func (a *atomicAcquisition) stopReason() error {
-	if a.waiting.Err() == nil {
+	if a.waitContext.Err() == nil {
 		return nil
 	}
 	return a.waitOverError()
 }
 
-// describe turns the error of the last attempt into the error for the caller.
-func (a *atomicAcquisition) describe(err error) error {
+// errorForCaller turns the error of the last attempt into the error for the caller.
+func (a *atomicAcquisition) errorForCaller(err error) error {
 	combined, err := finalError(err, a.stopReason)
 	if combined && a.firstBusy != nil && a.requests.Err() != nil && a.roundTrip < wait.SlowReply {
 		// The wait ended during a request, but the request was not slow, so nothing points to an outage.
@@ -277,7 +277,7 @@ func (a *atomicAcquisition) reportResult(err error) {
 		a.report(event.Waiting, a.firstBusy, nil)
 	}
 	if err != nil {
-		a.report(event.NotAcquired, cmp.Or(a.firstBusy, a.locks[a.obstacle]), err)
+		a.report(event.NotAcquired, cmp.Or(a.firstBusy, a.locks[a.blockingIndex]), err)
 		return
 	}
 	for _, l := range a.locks {
@@ -292,7 +292,7 @@ func (a *atomicAcquisition) report(k event.Kind, l *Lock, err error) {
 		return
 	}
 	c := callEvent{
-		kind: k, ctx: a.values, lock: l, owner: a.params.Owner, member: true,
+		kind: k, ctx: a.uncancelled, lock: l, owner: a.params.Owner, member: true,
 		took: e.now().Sub(a.began), err: err, blame: a.blame,
 	}
 	if k == event.Acquired {

@@ -7,12 +7,13 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// probedRoundTrips is what the probe for proxies and the script take together. So many locks are
-// taken as quickly one by one.
-const probedRoundTrips = 3
+// probeAndScriptRoundTrips is the number of round trips that the probe for proxies and the script
+// need together. Up to this many locks can be taken one by one in the same time.
+const probeAndScriptRoundTrips = 3
 
 // scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain or
-// fenced locks of this client. A token counter has its lock's hash tag, so it is where its lock is.
+// fenced locks of this client. A token counter has its lock's hash tag, so the counter is on the
+// same server as its lock.
 func (e *Engine) scriptKeys(locks []*Lock) []string {
 	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
 		return nil
@@ -35,19 +36,20 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 	return keys != nil && e.session.Servers.AllowsMultiLockScript(keys)
 }
 
-// awaitOneScript reports whether one script may take the keys. A single attempt waits for the probe
-// for proxies for half of its time, and leaves the rest for taking the locks one by one. A waiting
-// call tries free locks in batches, which is quicker than the probe and the script.
-func (a *atomicAcquisition) awaitOneScript(keys []string) bool {
+// mayUseOneScript reports whether one script may take the locks at keys. The answer depends on a
+// probe for proxies. A call with a single attempt waits for that probe for half of its time, and
+// leaves the rest for taking the locks one by one. A waiting call tries free locks in batches,
+// which is quicker than the probe and the script.
+func (a *atomicAcquisition) mayUseOneScript(keys []string) bool {
 	s := a.engine.session
-	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || a.params.Wait != 0 || len(keys) <= probedRoundTrips {
+	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || a.params.Wait != 0 || len(keys) <= probeAndScriptRoundTrips {
 		return allowed
 	}
 	left := s.Timeouts.Command
-	if deadline, ok := a.waiting.Deadline(); ok {
+	if deadline, ok := a.waitContext.Deadline(); ok {
 		left = min(left, time.Until(deadline))
 	}
-	ctx, cancel := lifetime.WithDeadline(a.waiting, time.Now().Add(left/2), nil)
+	ctx, cancel := lifetime.WithDeadline(a.waitContext, time.Now().Add(left/2), nil)
 	defer cancel()
 	return s.Servers.AwaitMultiLockScript(ctx, keys, s.Rejecting(session.ClassNewCall))
 }

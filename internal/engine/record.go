@@ -12,12 +12,13 @@ import (
 
 var _ upkeep.HasLasting = (*Engine)(nil)
 
-// VisitLasting implements upkeep.HasLasting.
+// VisitLasting implements upkeep.HasLasting: it calls visitLocked for each live hold of a lock that
+// began at or before the instant began.
 func (e *Engine) VisitLasting(began clock.Instant, visitLocked func(h upkeep.Lasting, since, leaseEnd clock.Instant)) {
 	e.eachOwner(func(o *ownerState) {
 		for _, hold := range o.holds {
 			if hold.Since <= began {
-				// The validity ends later than the hold's own lease after a re-entry with a longer one.
+				// After a re-entry with a longer lease, the validity ends later than the hold's own lease.
 				visitLocked(hold, hold.Since, max(hold.LeaseEnd(), o.record.ValidUntil(hold.mode())))
 			}
 		}
@@ -27,10 +28,10 @@ func (e *Engine) VisitLasting(began clock.Instant, visitLocked func(h upkeep.Las
 // Holder implements upkeep.Lasting: it returns the owner as Redis knows it.
 func (h *Hold) Holder() string { return h.ownerState.owner().String() }
 
-// LeftLocked implements upkeep.Lasting.
+// LeftLocked implements upkeep.Lasting: it reports whether Close has left the lock to expire.
 func (h *Hold) LeftLocked() bool { return h.ownerState.mayStillWorkLocked(h.mode()) }
 
-// Contended implements upkeep.Contended.
+// Contended implements upkeep.Contended: it returns the lock's resource and variant.
 func (l *Lock) Contended() (r *session.Resource, variant string) { return &l.Resource, l.Kind.Variant }
 
 // Holders implements upkeep.Contended: it returns the lock's owners, sorted.

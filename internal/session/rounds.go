@@ -44,11 +44,11 @@ func (r *Rounds) Again(progress bool) {
 // round that is due sooner is not postponed, or a stream of new work would delay it for ever.
 func (r *Rounds) Hurry() {
 	r.delays.Reset()
-	r.within(r.delays.NextBackOff())
+	r.advanceToWithin(r.delays.NextBackOff())
 }
 
-// within brings the next round forward, unless it is due within delay.
-func (r *Rounds) within(delay time.Duration) {
+// advanceToWithin brings the next round forward, unless it is due within delay.
+func (r *Rounds) advanceToWithin(delay time.Duration) {
 	if time.Now().Add(delay).Before(r.dueAt) {
 		r.schedule(delay)
 	}

@@ -16,9 +16,9 @@ type openOptions interface{ tool() *toolOptions }
 func (o *Options) tool() *toolOptions { return &o.forTool }
 
 // AcceptUnsafe returns an option, as in AcceptUnsafe[redlatch.Option](), with which Open does not
-// refuse a server because of eviction or missing rights. The tool uses it where it protects no new
-// work: whoever holds a lock must be able to extend and release that lock, and doctor reports these
-// settings itself.
+// refuse a server because of eviction or missing rights. The tool uses this option in commands that
+// start no new work under a lock: whoever holds a lock must be able to extend and release that
+// lock, and doctor reports these settings itself.
 func AcceptUnsafe[Option ~func(O), O openOptions]() Option {
 	return func(o O) { o.tool().acceptsUnsafe = true }
 }

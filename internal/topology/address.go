@@ -65,7 +65,7 @@ type addressMonitor struct {
 
 // requestCheck schedules a check of the node's address. It never blocks.
 func (m *addressMonitor) requestCheck() {
-	m.started.Do(func() { m.node.spawn(m.run) })
+	m.started.Do(func() { m.node.goUntilClose(m.run) })
 	select {
 	case m.requested <- struct{}{}:
 	default:
@@ -129,7 +129,7 @@ func (m *addressMonitor) checkRegularly() {
 }
 
 // checkWithin is like check, and waits at most for timeout.
-func (m *addressMonitor) checkWithin(timeout time.Duration, why purpose) error {
+func (m *addressMonitor) checkWithin(timeout time.Duration, why dialPurpose) error {
 	ctx, cancel := context.WithTimeout(m.node.Server.Life(), timeout)
 	defer cancel()
 	_, err := m.check(ctx, why)
@@ -139,7 +139,7 @@ func (m *addressMonitor) checkWithin(timeout time.Duration, why purpose) error {
 // check opens a new connection to each host of the node's address, and passes each connection to
 // admit. If a host leads to the node's own process or to its successor, check returns that server's
 // identity. check waits until ctx ends at most, but slower connections still go to admit later.
-func (m *addressMonitor) check(ctx context.Context, why purpose) (layout.Identity, error) {
+func (m *addressMonitor) check(ctx context.Context, why dialPurpose) (layout.Identity, error) {
 	n := m.node
 	m.mu.Lock()
 	if m.nextCheck != nil {
@@ -148,9 +148,9 @@ func (m *addressMonitor) check(ctx context.Context, why purpose) (layout.Identit
 	}
 	m.mu.Unlock()
 	hosts := n.hosts(ctx)
-	results := make(chan dialled, len(hosts))
+	results := make(chan dialResult, len(hosts))
 	for _, host := range hosts {
-		n.spawn(func() {
+		n.goUntilClose(func() {
 			d := m.checkHost(host, why)
 			// With slow handshakes, few checks end in time. If the late checks did not count, each
 			// client would need all dialTries to accept a restarted master.
@@ -160,7 +160,7 @@ func (m *addressMonitor) check(ctx context.Context, why purpose) (layout.Identit
 			results <- d
 		})
 	}
-	best := dialled{err: conn.ErrSilent}
+	best := dialResult{err: conn.ErrSilent}
 	for range hosts {
 		select {
 		case d := <-results:
@@ -182,14 +182,14 @@ func (m *addressMonitor) check(ctx context.Context, why purpose) (layout.Identit
 // checkHost checks one host, and closes the connection before it returns. If it reaches a rival
 // master, it immediately tries once more. Otherwise, clients that check at the same rate could each
 // get the same server from a round-robin load balancer every time.
-func (m *addressMonitor) checkHost(host string, why purpose) dialled {
+func (m *addressMonitor) checkHost(host string, why dialPurpose) dialResult {
 	n := m.node
 	for try := 1; ; try++ {
 		d := n.dialHost(n.Server.Life(), host, true, nil) // checks overlap, and need no spare dials
 		if d.err != nil {
 			return d
 		}
-		d.err = n.admit(d.link.Client, d.identity, why)
+		d.err = n.admitConnection(d.link.Client, d.identity, why)
 		d.link.Close()
 		if !errors.Is(d.err, errRival) || try == 2 {
 			return d

@@ -85,7 +85,7 @@ func (m *addressMonitor) limitWait(plan checkPlan) (context.Context, context.Can
 		return context.WithTimeout(n.Server.Life(), checkTimeout)
 	}
 	ctx, cancel := context.WithTimeout(n.Server.Life(), max(checkTimeout, n.topology.cfg.Timeout))
-	n.spawn(func() {
+	n.goUntilClose(func() {
 		for pause := checkTimeout; conn.Sleep(ctx, pause); pause = minBackoff {
 			if m.plan() == checkQuickly {
 				cancel()

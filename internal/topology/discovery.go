@@ -59,7 +59,7 @@ func (t *Topology) seeds() []string {
 }
 
 // nodesAt returns the nodes at the given addresses, without duplicates.
-func (t *Topology) nodesAt(addresses []string, as askedAs) (nodes []*Node) {
+func (t *Topology) nodesAt(addresses []string, as serverKind) (nodes []*Node) {
 	for _, address := range addresses {
 		if address == "" { // the server has moved, and its new address is unknown
 			continue
@@ -82,7 +82,7 @@ func (t *Topology) mapped(address string) string {
 // viewScan queries a cluster's nodes, or sentinels, for their views of the layout.
 type viewScan struct {
 	topology *Topology
-	as       askedAs
+	as       serverKind
 	query    func(context.Context, *Node) (layout.View, error)
 	known    *layout.Evidence // the result of the earlier scans; nil in the first scan
 

@@ -84,7 +84,7 @@ func (m *addressMonitor) watchName() {
 	for pause := t.cfg.DNSMonitoringInterval; conn.Sleep(t.life, pause); {
 		pause = t.cfg.DNSMonitoringInterval
 		hosts := t.hostsOf(t.life, n.hostName())
-		n = t.node(n.address, n.as)
+		n = t.node(n.address, n.kind)
 		if at, err := netip.ParseAddr(n.Host()); err == nil {
 			watch.known = []netip.Addr{at} // the name's other hosts can be other servers, such as replicas
 		}

@@ -33,7 +33,7 @@
 // address of Replicated, follow three rules:
 //
 //  1. Each new connection identifies its server (Node.identify). A node uses only connections to
-//     its own process (Node.admit).
+//     its own process (Node.admitConnection).
 //  2. After a check request, the monitor opens a new connection to find out where the address leads
 //     (addressMonitor.check). These events cause a check: a server refuses writes, a replica is
 //     missing, a connection is broken or silent, the host name resolves to other hosts, or no node

@@ -9,50 +9,52 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// These values of Topology.flushSupport say whether the servers announce flushes. The first
-// question comes among the probes of Open, because a proxy may close the connection at it, and no
-// lock shares a connection yet.
+// These values of Topology.flushSupport say whether the servers announce flushes. The client first
+// asks for announcements during Open, before any lock uses the connection, because a proxy may
+// close the connection at that request.
 const (
 	flushesUnknown     int32 = iota
-	flushesAnnounced         // a master has agreed, so each new connection to a master asks
-	flushesUnannounced       // the first question has failed, and no master has agreed
+	flushesAnnounced         // a master has agreed, so the client asks on each new connection to a master
+	flushesUnannounced       // the first request has failed, and no master has agreed
 )
 
-// flushWatch is what a node knows about its requests for announcements.
+// flushWatch records a node's requests for announcements of flushes.
 type flushWatch struct {
 	askedOn atomic.Pointer[conn.Conn] // the connection of the latest request
 	optionalCommand
 }
 
 // WatchFlushes asks the node's server to announce flushes on the current shared connection, unless
-// that connection has asked already or the servers can't do that. It never blocks.
+// the client has asked on that connection already, or the servers can't announce flushes. It never
+// blocks.
 func (n *Node) WatchFlushes() {
 	if link := n.Server.Current(); link != nil && n.topology.flushSupport.Load() != flushesUnannounced {
-		n.askForFlushes(link)
+		n.requestFlushNotices(link)
 	}
 }
 
-// startWatchingFlushes is the first WatchFlushes, which waits for the reply. The request outlasts
-// ctx, because a slow master must announce flushes too.
+// startWatchingFlushes sends the first request for announcements of flushes, and waits for the
+// reply. The request outlasts ctx, because a slow master must announce flushes too.
 func (t *Topology) startWatchingFlushes(ctx context.Context, n *Node, link *conn.Conn) {
-	if !t.locks {
+	if !t.takesLocks {
 		return
 	}
 	select {
-	case <-n.askForFlushes(link):
+	case <-n.requestFlushNotices(link):
 	case <-ctx.Done():
 	}
 }
 
-// askForFlushes sends the request in the background, and returns a channel that is closed when the
-// request has ended. After a passing error such as BUSY, a probe leads to the next request.
-func (n *Node) askForFlushes(link *conn.Conn) <-chan struct{} {
+// requestFlushNotices asks the server in the background to announce flushes, and returns a channel
+// that is closed when the request has ended. After a passing error such as BUSY, a probe leads to
+// the next request.
+func (n *Node) requestFlushNotices(link *conn.Conn) <-chan struct{} {
 	asking, finish := context.WithCancel(n.Server.Life())
 	if n.flushes.givenUp() || n.flushes.askedOn.Swap(link) == link {
 		finish()
 		return asking.Done()
 	}
-	n.spawn(func() {
+	n.goUntilClose(func() {
 		err := link.WatchFlushes(asking)
 		if !reply.Of(err).Temporary() {
 			n.noteFlushSupport(err)

@@ -119,7 +119,7 @@ func (c *clusterDiscovery) lookUpUnreachable() {
 			continue
 		}
 		if due := c.names.claimLookup(host); due {
-			n.spawn(func() {
+			n.goUntilClose(func() {
 				if found := c.names.resolve(n.Server.Life(), host, t.cfg.Timeout); found {
 					t.refresher.requestOnce()
 				}

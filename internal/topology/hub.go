@@ -23,7 +23,7 @@ func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
 			n.pubSubLostAt[sharded] = time.Now()
 		}
 		n.mu.Unlock()
-		t.listening(n.address, lost, after)
+		t.onSubscriptionChange(n.address, lost, after)
 	}
 	connect := func(ctx context.Context) (rueidis.DedicatedClient, func(), error) {
 		client, release, err := n.dedicate(ctx)

@@ -32,9 +32,9 @@ func (t *Topology) readMemory(ctx context.Context, n *Node) (layout.Info, error)
 	return layout.Info(text), err
 }
 
-// RereadMemory is like the part of Check that fills Report.Memory. It sends nothing to a master
-// that has no connection now, or that has hidden its eviction policy before. The result is then
-// empty, as after an error.
+// RereadMemory reads a master's INFO memory again, as Check does for Report.Memory. It sends
+// nothing to a master that has no connection now, or that has hidden its eviction policy before.
+// The result is then empty, as after an error.
 func (t *Topology) RereadMemory(ctx context.Context, n *Node) layout.Info {
 	if n.Server.Current() == nil || n.memory.givenUp() {
 		return ""

@@ -6,7 +6,7 @@ import "sync/atomic"
 // One failure can be chance. But a proxy may close the connection each time, which fails locks too.
 const optionalTries = 2
 
-// optionalCommand counts the consecutive failures of such a command.
+// optionalCommand counts the consecutive failures of a command that locks can do without.
 type optionalCommand struct{ failures atomic.Int32 }
 
 func (c *optionalCommand) noteSuccess()  { c.failures.Store(0) }

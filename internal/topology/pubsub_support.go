@@ -95,7 +95,7 @@ func (p *pubSubSupport) readReplies(masters []*Node) {
 // askSharded sends shardedQuery. Once that query has cost the shared connection, as with a proxy
 // that closes at an unknown command, it uses a connection that carries no lock meanwhile.
 func (n *Node) askSharded(ctx context.Context) error {
-	if n.shardedAside.Load() {
+	if n.shardedQueryCloses.Load() {
 		ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 		defer cancel()
 		results, err := n.Server.AskAside(ctx, shardedQuery)
@@ -113,7 +113,7 @@ func (n *Node) askSharded(ctx context.Context) error {
 	}
 	_, err = n.topology.command(ctx, n, shardedQuery...)
 	if refused := n.refusalsOf(shardedQuery).State() != refusal.None; refused && (conn.Broke(err) || link.Ended()) {
-		n.shardedAside.Store(true)
+		n.shardedQueryCloses.Store(true)
 		return n.askSharded(ctx)
 	}
 	return err

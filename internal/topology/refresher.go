@@ -171,13 +171,13 @@ func (r *refresher) refresh(ctx context.Context) (changed bool, err error) {
 	}
 	if len(t.Masters()) == 0 {
 		for _, n := range next.masters {
-			t.dialAhead(n)
+			t.startDialForGrants(n)
 		}
 	}
 	next.sharded = t.pubSub.sharded(ctx, next.masters)
-	t.routing.Lock()
+	t.routingMu.Lock()
 	changed = t.installLocked(next)
-	t.routing.Unlock()
+	t.routingMu.Unlock()
 	t.retire(d.Masters)
 	t.otherMode.start(ctx)
 	return changed, err

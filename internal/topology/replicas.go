@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/refusal"
 )
 
-// These are the pauses between two looks at the replica list.
+// These are the pauses between two readings of the replica list.
 const (
 	surveyPause      = time.Second
 	quietSurveyPause = 5 * time.Second // at a master that is not known to have had replicas
@@ -71,7 +71,7 @@ func (t *Topology) watchReplicas() {
 		if t.Replicates() {
 			n.Writes.Survey()
 		} else {
-			t.surveyLone(n)
+			t.surveyLoneServer(n)
 		}
 	}
 }
@@ -87,9 +87,9 @@ func (t *Topology) pauseBeforeSurvey() time.Duration {
 	}
 }
 
-// surveyLone reads the replica list of a lone server on the shared connection. It opens no
+// surveyLoneServer reads the replica list of a lone server on the shared connection. It opens no
 // connection, because each new connection reads that list anyway.
-func (t *Topology) surveyLone(n *Node) {
+func (t *Topology) surveyLoneServer(n *Node) {
 	link := n.Server.Current()
 	if link == nil || !n.needsIdentity() {
 		return
@@ -97,7 +97,7 @@ func (t *Topology) surveyLone(n *Node) {
 	ctx, cancel := context.WithTimeout(t.life, t.cfg.Timeout)
 	defer cancel()
 	text, err := infoText(n.query(ctx, link, replicationQuery)[0])
-	// A backlog alone is ignored here, because each backup leaves one for an hour.
+	// A backlog alone is ignored here, because each backup leaves a backlog for an hour.
 	if p := layout.ReadIdentity("", text, time.Now()).Replicas; err == nil && p > layout.Traces {
 		t.noteReplicas(p)
 	}

@@ -15,8 +15,8 @@ func TestRequestIsNotRepeatedWithoutTimeForItsReply(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for left, repeated := range map[time.Duration]bool{
-			20*time.Millisecond + timeForReply - 1: false,
-			20*time.Millisecond + timeForReply:     true,
+			20*time.Millisecond + minTimeForRetry - 1: false,
+			20*time.Millisecond + minTimeForRetry:     true,
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), left)
 			require.Equal(t, repeated, sleepForMigration(ctx, 0), left)

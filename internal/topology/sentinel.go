@@ -55,7 +55,7 @@ var errNamedReplica = errors.New("it says that it is a replica")
 // for leases to expire.
 func (s *sentinelDiscovery) scan(ctx context.Context) (layout.Draft, error) {
 	t := s.topology
-	scan := &viewScan{topology: t, as: asSentinel, query: s.view, known: s.evidence}
+	scan := &viewScan{topology: t, as: asSentinel, query: s.queryView, known: s.evidence}
 	next, err := scan.queryKnown(ctx)
 	last := scan.replies
 	if next == nil {
@@ -156,11 +156,11 @@ func (s *sentinelDiscovery) setMemberships(e *layout.Evidence, views []layout.Vi
 }
 
 func (s *sentinelDiscovery) queryVoter(ctx context.Context, address string) (layout.View, error) {
-	return retryIfBroken(ctx, s.topology.node(address, asSentinel), s.view)
+	return retryIfBroken(ctx, s.topology.node(address, asSentinel), s.queryView)
 }
 
-// view queries one sentinel for the master, the replicas and the other sentinels.
-func (s *sentinelDiscovery) view(ctx context.Context, n *Node) (layout.View, error) {
+// queryView queries one sentinel for the master, the replicas and the other sentinels.
+func (s *sentinelDiscovery) queryView(ctx context.Context, n *Node) (layout.View, error) {
 	t := s.topology
 	name := t.cfg.Servers.MasterName()
 	results, err := t.Query(ctx, n,
@@ -291,6 +291,6 @@ func (t *Topology) CountSentinels(ctx context.Context) (alive, voters int, err e
 		return 0, 0, errors.New("the servers have no sentinels")
 	}
 	r := t.membership.Load()
-	views, err := gather(ctx, t.cfg.Timeout, t.nodesAt(r.Voters, asSentinel), s.view, func([]layout.View) bool { return false })
+	views, err := gather(ctx, t.cfg.Timeout, t.nodesAt(r.Voters, asSentinel), s.queryView, func([]layout.View) bool { return false })
 	return min(len(layout.LivingSentinels(layout.Related(r.evidence, views))), r.Size), r.Size, err
 }

@@ -148,8 +148,8 @@ func (r *HoldReport) ReportAgeLocked(h Hold, now clock.Instant) {
 }
 
 // ReportForgotten logs a warning, once per hold, if the program has dropped every reference to the
-// hold and so can never unlock it. Call it after each renewal. The client keeps the lock, because
-// the work that the lock protects may still be running.
+// hold and so can never unlock it. Call ReportForgotten after each renewal. The client keeps the
+// lock, because the work that the lock protects may still be running.
 func (r *HoldReport) ReportForgotten(h Hold, links *lifetime.Links, now clock.Instant) {
 	s := sessionOf(h)
 	if !s.Events.Logs() {

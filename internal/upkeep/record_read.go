@@ -20,8 +20,8 @@ func WithoutRecords(ctx context.Context) context.Context {
 }
 
 // ReadRecords returns one Record for each of the given holders of the lock or semaphore at key. The
-// holders must be current ones, because a record can outlast its hold. ReadRecords makes a single
-// attempt, and a failure gives the zero Record.
+// caller must pass only current holders, because a record can outlast its hold. ReadRecords makes a
+// single attempt, and a failure gives the zero Record.
 func ReadRecords(ctx context.Context, s *session.Session, key string, holders []string) []luacall.Record {
 	records := make([]luacall.Record, len(holders))
 	if len(holders) == 0 || ctx.Value(skipRecordsKey{}) != nil {

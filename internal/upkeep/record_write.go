@@ -16,54 +16,56 @@ import (
 )
 
 const (
-	// A record outlasts the lease by the hold's age, within these bounds. So an old hold is written
-	// rarely, and the record of a young one does not stay for long after a crash.
-	leastSurplus = time.Minute
-	mostSurplus  = 10 * time.Minute
-	// rewriteAt is the surplus at which a record is written again. It leaves time for two retries.
-	rewriteAt = 3 * recordEvery
-	// longestCover bounds how much of a lease one write covers. Nobody deletes the record of a dead
+	// A record outlasts the lease by the hold's age, within these bounds. That extra time is the
+	// record's surplus. So the record of an old hold is written rarely, and the record of a young hold
+	// does not stay for long after a crash.
+	minRecordSurplus = time.Minute
+	maxRecordSurplus = 10 * time.Minute
+	// rewriteAtSurplus is the surplus at which a record is written again. This surplus leaves time for
+	// two retries.
+	rewriteAtSurplus = 3 * recordInterval
+	// maxCoveredLease bounds how much of a lease one write covers. Nobody deletes the record of a dead
 	// process, also not when the lock is freed by force.
-	longestCover = 24 * time.Hour
-	// recordsAtOnce keeps a pipeline short, because renewals share its connection.
-	recordsAtOnce = 100
-	// closeLimit is how long Close waits for the last deletions.
-	closeLimit = 250 * time.Millisecond
+	maxCoveredLease = 24 * time.Hour
+	// maxRecordsPerPipeline keeps a pipeline short, because renewals share its connection.
+	maxRecordsPerPipeline = 100
+	// deleteAtCloseTimeout is how long Close waits for the last deletions.
+	deleteAtCloseTimeout = 250 * time.Millisecond
 )
 
 // record is the client's view of one record's key.
 type record struct {
-	key      string
-	sighting // the zero value once the holder has gone, and the key is to be deleted
+	key          string
+	holdSnapshot // the recorded hold; zero once the holder has gone, and the key must be deleted
 
-	answered write         // the latest write that the server has applied or refused
-	goneAt   clock.Instant // from when the key can't exist; 0 if no write can have run
-	inFlight bool          // a batch has the record; a deletion must not overtake a write
+	lastAnswered recordWrite   // the latest write that the server has applied or refused
+	keyGoneAt    clock.Instant // when the key has certainly expired; 0 if no write can have run
+	inFlight     bool          // a batch is changing the record; a deletion must not overtake a write
 }
 
-// write describes one SET of a record. The zero value stands for a deletion.
-type write struct {
+// recordWrite describes one SET of a record. The zero value stands for a deletion.
+type recordWrite struct {
 	site    *lifetime.Site
 	since   clock.Instant
 	expires clock.Instant
 	master  *topology.Node // a later master may lack the write
 }
 
-// change is one request of a batch.
-type change struct {
+// recordChange is one request of a batch.
+type recordChange struct {
 	record *record
-	write  write
+	write  recordWrite
 	err    error
 }
 
-func (c *change) deletes() bool { return c.write == write{} }
+func (c *recordChange) deletes() bool { return c.write == recordWrite{} }
 
-// batch has one round's changes for one master. Each batch has its own goroutine, so a silent
-// master delays no other.
-type batch struct {
-	master  *topology.Node
-	changes []change
-	tried   int // so many changes have a result
+// changeBatch has one round's changes for one master. Each batch has its own goroutine, so a silent
+// master delays no other master.
+type changeBatch struct {
+	master      *topology.Node
+	changes     []recordChange
+	resultCount int // how many of the changes have a result
 }
 
 func (r *Recorder) recordOf(h Lasting) *record {
@@ -75,80 +77,80 @@ func (r *Recorder) recordOf(h Lasting) *record {
 	return r.records[key]
 }
 
-// due returns the change that the record needs at its master now, if any.
-func (rec *record) due(master *topology.Node, now clock.Instant) (c change, due bool) {
+// dueChange returns the change that the record needs at its master now, if any.
+func (rec *record) dueChange(master *topology.Node, now clock.Instant) (c recordChange, due bool) {
 	if rec.hold == nil {
-		return change{record: rec}, true
+		return recordChange{record: rec}, true
 	}
-	covered := min(rec.leaseEnd, now.Add(longestCover))
-	next := write{rec.site, rec.since, rec.answered.expires, master}
-	if next == rec.answered && next.expires >= covered.Add(rewriteAt) {
-		return change{}, false
+	covered := min(rec.leaseEnd, now.Add(maxCoveredLease))
+	next := recordWrite{rec.site, rec.since, rec.lastAnswered.expires, master}
+	if next == rec.lastAnswered && next.expires >= covered.Add(rewriteAtSurplus) {
+		return recordChange{}, false
 	}
-	next.expires = covered.Add(min(max(now.Sub(rec.since), leastSurplus), mostSurplus))
-	return change{record: rec, write: next}, true
+	next.expires = covered.Add(min(max(now.Sub(rec.since), minRecordSurplus), maxRecordSurplus))
+	return recordChange{record: rec, write: next}, true
 }
 
-// plan returns the due changes for the masters that have no batch in flight. It forgets the records
-// that have neither a holder nor a key.
-func (r *Recorder) plan(now clock.Instant) map[*topology.Node]*batch {
-	batches := make(map[*topology.Node]*batch)
+// planBatches returns the due changes for the masters that have no batch in flight. It forgets the
+// records that have neither a holder nor a key.
+func (r *Recorder) planBatches(now clock.Instant) map[*topology.Node]*changeBatch {
+	batches := make(map[*topology.Node]*changeBatch)
 	for _, key := range slices.Sorted(maps.Keys(r.records)) {
 		rec := r.records[key]
 		if rec.inFlight {
 			continue
 		}
-		if rec.hold == nil && now >= rec.goneAt {
+		if rec.hold == nil && now >= rec.keyGoneAt {
 			delete(r.records, key)
 			continue
 		}
 		master := r.session.Servers.Master(key)
-		c, due := rec.due(master, now)
-		if !due || master == nil || r.busy[master] {
+		c, due := rec.dueChange(master, now)
+		if !due || master == nil || r.busyMasters[master] {
 			continue
 		}
 		if batches[master] == nil {
-			batches[master] = &batch{master: master}
+			batches[master] = &changeBatch{master: master}
 		}
 		batches[master].changes = append(batches[master].changes, c)
 	}
 	return batches
 }
 
-// start sends each batch in the background. The caller must receive the batches from r.sent.
-func (r *Recorder) start(ctx context.Context, batches map[*topology.Node]*batch) {
+// startBatches sends each batch in the background. The caller must receive the batches from r.sent.
+func (r *Recorder) startBatches(ctx context.Context, batches map[*topology.Node]*changeBatch) {
 	for master, b := range batches {
-		r.busy[master] = true
+		r.busyMasters[master] = true
 		for _, c := range b.changes {
 			c.record.inFlight = true
 		}
 		r.session.Go(func() {
-			r.send(ctx, b)
-			r.sent <- b
+			r.sendBatch(ctx, b)
+			r.finishedBatches <- b
 		})
 	}
 }
 
-// send runs a batch, one pipeline at a time. It stops when the master does not answer.
-func (r *Recorder) send(ctx context.Context, b *batch) {
-	for changes := range slices.Chunk(b.changes, recordsAtOnce) {
+// sendBatch runs a batch, one pipeline at a time. It stops when the master does not answer.
+func (r *Recorder) sendBatch(ctx context.Context, b *changeBatch) {
+	for changes := range slices.Chunk(b.changes, maxRecordsPerPipeline) {
 		calls := make([]luacall.Call[string], len(changes))
 		for i := range changes {
-			calls[i] = r.command(&changes[i])
+			calls[i] = r.commandFor(&changes[i])
 		}
 		answered := false
 		for i, result := range runCommands(ctx, r.session, calls) {
 			changes[i].err = result.Err
 			answered = answered || isFinal(result.Err)
 		}
-		b.tried += len(changes)
+		b.resultCount += len(changes)
 		if !answered {
 			return
 		}
 	}
 }
 
-func (r *Recorder) command(c *change) luacall.Call[string] {
+func (r *Recorder) commandFor(c *recordChange) luacall.Call[string] {
 	if c.deletes() {
 		return luacall.DeleteRecord(c.record.key)
 	}
@@ -163,25 +165,25 @@ func isFinal(err error) bool {
 	return err == nil || reply.Of(err).Is() && !fault.Retryable(err) && !topology.Unsettled(err)
 }
 
-// finish applies the results of a batch.
-func (r *Recorder) finish(b *batch) {
-	delete(r.busy, b.master)
+// finishBatch applies the results of a batch.
+func (r *Recorder) finishBatch(b *changeBatch) {
+	delete(r.busyMasters, b.master)
 	for _, c := range b.changes {
 		c.record.inFlight = false
 	}
-	for _, c := range b.changes[:b.tried] {
+	for _, c := range b.changes[:b.resultCount] {
 		rec := c.record
 		switch {
 		case isFinal(c.err):
-			rec.answered = c.write
+			rec.lastAnswered = c.write
 		case !fault.RanNothing(c.err):
-			rec.answered = write{} // the key has the old or the new state
+			rec.lastAnswered = recordWrite{} // the key has the old or the new state
 		}
 		switch {
 		case c.deletes() && isFinal(c.err):
-			rec.goneAt = 0
+			rec.keyGoneAt = 0
 		case c.err == nil || !isFinal(c.err) && !fault.RanNothing(c.err):
-			rec.goneAt = max(rec.goneAt, c.write.expires)
+			rec.keyGoneAt = max(rec.keyGoneAt, c.write.expires)
 		}
 	}
 }
@@ -194,19 +196,19 @@ func (r *Recorder) deleteAtClose() {
 		if rec.hold != nil && rec.hold.LeftLocked() {
 			delete(r.records, rec.key)
 		}
-		rec.sighting = sighting{}
+		rec.holdSnapshot = holdSnapshot{}
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), deleteAtCloseTimeout)
 	defer cancel()
-	r.start(ctx, r.plan(r.session.Now()))
+	r.startBatches(ctx, r.planBatches(r.session.Now()))
 	r.awaitBatches()
 	clear(r.records)
 	clear(r.byHold)
 }
 
 func (r *Recorder) awaitBatches() {
-	for len(r.busy) > 0 {
-		r.finish(<-r.sent)
+	for len(r.busyMasters) > 0 {
+		r.finishBatch(<-r.finishedBatches)
 	}
 }
 

@@ -19,15 +19,15 @@ const stuckAfter = 30 * time.Second
 // calls noteLocked for the lasting holds, and then endRound. The members of a multi-lock count as
 // one hold.
 type lateWork struct {
-	previous, current map[*lifetime.Links]lateness
+	previous, current map[*lifetime.Links]lateWorkState
 }
 
-type lateness struct {
+type lateWorkState struct {
 	noticed clock.Instant // when a round first saw that the context had ended
 	logged  bool
 }
 
-func (w *lateWork) noteLocked(seen sighting, now clock.Instant) {
+func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
 	links := seen.hold.Links().Whole()
 	if seen.site.Use == lifetime.ByHand || links.WorkErr() == nil {
 		return
@@ -45,10 +45,10 @@ func (w *lateWork) noteLocked(seen sighting, now clock.Instant) {
 		resource.Session.Events.WarnOfMany("more functions keep their locks after their contexts have ended",
 			"a function keeps its lock long after its context has ended; a dump of this process's goroutines shows where it hangs",
 			"lock", clip.Text(resource.Name), "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
-			"code", seen.site.Code, "error", links.WorkErr(), "next", nextCommand(resource))
+			"code", seen.site.Code, "error", links.WorkErr(), "next", inspectCommand(resource))
 	}
 	if w.current == nil {
-		w.current = make(map[*lifetime.Links]lateness)
+		w.current = make(map[*lifetime.Links]lateWorkState)
 	}
 	w.current[links] = late
 }
@@ -58,12 +58,12 @@ func (w *lateWork) endRound() {
 	w.current = nil
 }
 
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\w[\w:/@.+=-]{0,95}$`) })
+var shellSafeWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\w[\w:/@.+=-]{0,95}$`) })
 
-// nextCommand returns the command that shows a stuck lock. People paste it into a shell, so it
-// contains the key only if that needs no quotes.
-func nextCommand(r *session.Resource) string {
-	if plainWord().MatchString(r.Key) {
+// inspectCommand returns the command that shows a stuck lock. People paste the command into a
+// shell, so the command contains the key only if the key needs no quotes.
+func inspectCommand(r *session.Resource) string {
+	if shellSafeWord().MatchString(r.Key) {
 		return "redlatch inspect " + r.Key
 	}
 	return "redlatch ls --sort held"

@@ -9,15 +9,17 @@ import (
 
 // This file passes the evidence for a stuck lock to package upkeep, which logs such locks.
 
-// obstacle is a member behind whose holder a multi-lock has waited.
-type obstacle struct {
+// blockingMember is a member lock for which a multi-lock has waited, because another owner held
+// that lock.
+type blockingMember struct {
 	lock   upkeep.Contended
 	waited time.Duration
 }
 
-// NoteStuck counts a call with this blame for or against a stuck lock. Call it only for a call that
-// was allowed to wait: a single attempt is how a job skips a run. member is true if a multi-lock
-// has made the call, with the context caller.
+// NoteStuck tells package upkeep whether a call with this blame suggests that the lock is stuck, or
+// shows that the lock has changed hands. Call NoteStuck only for a call that was allowed to wait: a
+// single attempt is how a job skips a run. member is true if a multi-lock has made the call, with
+// the context caller.
 func (b Blame) NoteStuck(caller context.Context, l upkeep.Contended, member bool) {
 	switch {
 	case b.hot > 0 || b.slowed:
@@ -26,7 +28,7 @@ func (b Blame) NoteStuck(caller context.Context, l upkeep.Contended, member bool
 	case member:
 		// A multi-lock gives up at its members again and again, also if its own caller never does.
 		if c := ContentionOf(caller).outermost(); c != nil {
-			c.obstacle.Store(&obstacle{l, b.held})
+			c.blockingMember.Store(&blockingMember{l, b.held})
 		}
 	default:
 		upkeep.NoteGiveUp(l, b.held)
@@ -35,7 +37,7 @@ func (b Blame) NoteStuck(caller context.Context, l upkeep.Contended, member bool
 
 // GaveUp records that the multi-lock's call has failed.
 func (c *Contention) GaveUp() {
-	if o := c.obstacle.Load(); o != nil {
+	if o := c.blockingMember.Load(); o != nil {
 		upkeep.NoteGiveUp(o.lock, o.waited)
 	}
 }

@@ -17,16 +17,18 @@ type Contention struct {
 	context.Context
 	// Outer belongs to the enclosing multi-lock, or is nil. A member's call can outlive the hold, and
 	// must not look for Outer in the caller's context then.
-	Outer *Contention
-	seen  atomic.Bool
-	// call serves all members of the outermost multi-lock, in all rounds.
+	Outer    *Contention
+	sawOwner atomic.Bool
+	// call is the state of the user's call. All members of the outermost multi-lock share that state,
+	// in all rounds.
 	call userCall
-	// obstacle is set only in the outermost multi-lock, by the latest member that has waited in vain.
-	obstacle atomic.Pointer[obstacle]
+	// blockingMember is set only in the outermost multi-lock, by the latest member that has waited in
+	// vain.
+	blockingMember atomic.Pointer[blockingMember]
 
-	mu       sync.Mutex       // guards the rest
-	blame    Blame            // the sum over the members' calls
-	observed *session.Session // the first client of a member that has an observer
+	mu              sync.Mutex       // guards the rest
+	blame           Blame            // the sum over the members' calls
+	observedSession *session.Session // the first client of a member that has an observer
 }
 
 type contentionKey struct{}
@@ -52,13 +54,13 @@ func (c *Contention) Note() {
 	if c == nil {
 		return
 	}
-	if alreadySeen := c.seen.Swap(true); !alreadySeen {
+	if alreadySeen := c.sawOwner.Swap(true); !alreadySeen {
 		c.Outer.Note()
 	}
 }
 
 // Seen reports whether Note has recorded another owner.
-func (c *Contention) Seen() bool { return c.seen.Load() }
+func (c *Contention) Seen() bool { return c.sawOwner.Load() }
 
 // AddBlame records what the call of a member of the client s has waited for, in c and in the
 // Contention of each enclosing multi-lock. It does nothing if c is nil.
@@ -69,19 +71,19 @@ func (c *Contention) AddBlame(s *session.Session, b Blame) {
 		c.blame.held += b.held
 		c.blame.slowed = c.blame.slowed || b.slowed
 		c.blame.Outage = c.blame.Outage || b.Outage
-		if c.observed == nil && s.Events.Wants(event.MultiLock) {
-			c.observed = s
+		if c.observedSession == nil && s.Events.Wants(event.MultiLock) {
+			c.observedSession = s
 		}
 		c.mu.Unlock()
 	}
 }
 
 // Blame returns what the members have waited for, and the client that reports the multi-lock's
-// call. That is nil if no member with an observer was tried.
+// call. The client is nil if no member with an observer was tried.
 func (c *Contention) Blame() (*session.Session, Blame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.observed, c.blame
+	return c.observedSession, c.blame
 }
 
 // DeadlineOf returns the earliest deadline of ctx and of the multi-locks that enclose the call, or

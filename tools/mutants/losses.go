@@ -6,7 +6,7 @@ import "maps"
 var lossRules = []rule{
 	{
 		"losses: a failed dial leads to a look for a restart", "internal/topology/dial.go",
-		"case n.findsRestart(life, d):", "case !OUT && n.findsRestart(life, d):",
+		"case n.detectRestart(life, d):", "case !OUT && n.detectRestart(life, d):",
 	},
 	{
 		"losses: a closed port is a restart without INFO", "internal/topology/restart_delay.go",
@@ -38,7 +38,7 @@ var lossRules = []rule{
 	},
 	{
 		"losses: a flush soon after another is not forgotten", "internal/session/master_watch.go",
-		"w.probeIn(time.Until(w.nextFlushCheck))", "if !OUT {\nw.probeIn(time.Until(w.nextFlushCheck))\n}",
+		"w.scheduleProbe(time.Until(w.nextFlushCheck))", "if !OUT {\nw.scheduleProbe(time.Until(w.nextFlushCheck))\n}",
 	},
 	{
 		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",

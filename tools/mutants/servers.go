@@ -34,7 +34,7 @@ var serverRules = []rule{
 	},
 	{
 		"servers: a seen restart pauses grants", "internal/topology/restart_delay.go",
-		"n.restart.seen && id.TellsAge", "!OUT && n.restart.seen && id.TellsAge",
+		"n.restart.followsRestart && id.TellsAge", "!OUT && n.restart.followsRestart && id.TellsAge",
 	},
 	{
 		"servers: the pause counts from the end of loading", "internal/topology/restart_delay.go",
