@@ -218,6 +218,11 @@ func (p *tapped) waitsForReplica() bool {
 func (p *tapped) isolate() {
 	p.Helper()
 	p.replica.Stop(p)
+	p.silenceVoters()
+}
+
+// silenceVoters keeps the voters from answering, until allow.
+func (p *tapped) silenceVoters() {
 	p.setRefusal(func(name string) string {
 		if strings.HasPrefix(name, "SENTINEL") || name == "CLUSTER NODES" {
 			return "LOADING the test keeps the voters from answering"

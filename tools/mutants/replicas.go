@@ -69,7 +69,11 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a WAIT without a write shows a silent one", "internal/replication/acks.go",
-		"acks < p.wanted && m.refreshList", "!OUT && acks < p.wanted && m.refreshList",
+		"if acks >= p.wanted && !p.provisional", "if OUT || acks >= p.wanted && !p.provisional",
+	},
+	{
+		"replicas: no write is judged by an expired list", "internal/replication/acks.go",
+		"(p.wanted) || expired", "(p.wanted) || expired && !OUT",
 	},
 	{
 		"replicas: a scan asks failed servers again", "internal/topology/gather.go",
@@ -436,6 +440,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a shared poll does not prolong a round":                   {"internal/replication", "TestSharedPollRulesOutAForcedFailoverForOneSecondOnly"},
 	"replicas: a shared poll is not enough for a renewal without a WAIT": {"internal/replication", "TestRenewalWithoutAReplyToWaitHasAllVotersPolledBeforeItExpires"},
 	"replicas: a shared poll does not count dead voters":                 {"internal/replication", "TestNoGrantWaitsForTheRotationWhileHalfOfTheVotersAreDead"},
+
+	"replicas: no write is judged by an expired list": {"test/failover", "TestLockAfterAQuietTimeIsJudgedByTheNewReplicaList"},
 
 	"replicas: one that has copied a restarted master hides no successor": {"test/failover", "TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor"},
 	"replicas: a stall of the client is no silence of a server":           {"internal/replication", "TestRoundDoesNotCountTheTimeInWhichTheClientStalls"},
