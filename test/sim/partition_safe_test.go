@@ -41,7 +41,8 @@ func TestSafePartitionsHaveOneOwner(t *testing.T) {
 
 func safePartition(seed uint64) outcome {
 	mode := safeModes[seed%uint64(len(safeModes))]
-	return partition(seed, func(w *world) shape { return drawSafeShape(w, mode) }, func(s *site) time.Duration {
+	draw := func(w *world) shape { return drawSafeShape(w, mode) }
+	return partition(seed, withNesting(seed, draw), func(s *site) time.Duration {
 		return s.drawFaults() + 10*time.Second // a new master grants nothing until the old master rejoins
 	})
 }

@@ -45,7 +45,7 @@ func playRandomPartition(seed uint64, tolerates tolerance) (played *site, o outc
 	if seed%frontEvery == 0 {
 		draw = drawShapeWithFront
 	}
-	o = partition(seed, draw, func(s *site) time.Duration {
+	o = partition(seed, withNesting(seed, draw), func(s *site) time.Duration {
 		played = s
 		s.tolerates = tolerates
 		return s.drawFaults()
@@ -70,6 +70,7 @@ type shape struct {
 	oneSeed  bool // the configuration has the first voter only
 	quiet    bool // clients seldom take a lock, so they see less of what happens
 	spread   bool // clients also lock on the other shards, where nothing is judged
+	nesters  int  // of each client: the callers in loops of nested calls
 	synced   config.SyncedSlaves
 	watchdog time.Duration
 	safe     bool // see partition_safe_test.go
@@ -90,9 +91,9 @@ const (
 )
 
 func (s shape) String() string {
-	return fmt.Sprintf("%v, %d replicas, %d voters, quorum %d, down after %v, repl-timeout %v, %s; %d clients, one seed: %v, quiet: %v, %v, watchdog %v",
+	return fmt.Sprintf("%v, %d replicas, %d voters, quorum %d, down after %v, repl-timeout %v, %s; %d clients, one seed: %v, quiet: %v, %d nesters, %v, watchdog %v",
 		s.mode, s.replicas, s.voters, s.quorum, s.downAfter, s.dropAfter, cmp.Or(s.oddity, "nothing odd"),
-		s.clients, s.oneSeed, s.quiet, s.synced, s.watchdog)
+		s.clients, s.oneSeed, s.quiet, s.nesters, s.synced, s.watchdog)
 }
 
 func oneOf[T any](w *world, choices ...T) T { return choices[w.rnd.IntN(len(choices))] }
