@@ -37,6 +37,9 @@ func requests(l *libraries.Library) libraries.Opener { return l.Requests }
 func sets(l *libraries.Library) libraries.Opener     { return l.Sets }
 func permits(l *libraries.Library) libraries.Opener  { return l.Permits }
 
+func nested(l *libraries.Library) libraries.Opener    { return l.Nested }
+func transfers(l *libraries.Library) libraries.Opener { return l.Transfers }
+
 // noHandOff falls back to Pairs for the floor, and for libraries that have no hand-offs.
 func noHandOff(l *libraries.Library) libraries.Opener {
 	if l.NoHandOff == nil {
@@ -80,6 +83,7 @@ var comparisons = []*comparison{
 		name: "latency in a busy process", title: "busy process, 100 requests/s", table: "latency", code: "free",
 		open: requestsInGo, load: libraries.Load{Rate: 100, Time: 2 * time.Second}, computing: busyGoroutines, rounds: 3,
 	},
+	twoAcquisitions("a nested call", nested), twoAcquisitions("a fenced transfer", transfers),
 	{
 		name: "one lock for 16 callers", title: "lock, 16 callers", code: "busy",
 		load: libraries.Load{Callers: 16, OneLock: true},
@@ -132,6 +136,14 @@ func distantReplica(rate int) *comparison {
 		name:  fmt.Sprintf("latency with a replica at %d a second", rate),
 		title: fmt.Sprintf("replica, %d requests/s", rate), table: "latency", code: "replica",
 		open: requests, load: libraries.Load{Rate: rate, Time: time.Second}, replicated: true, distant: true, rounds: 5,
+	}
+}
+
+// twoAcquisitions has one caller whose sections lock twice, with a distant replica.
+func twoAcquisitions(title string, open func(*libraries.Library) libraries.Opener) *comparison {
+	return &comparison{
+		name: title + " with a replica", title: title, table: "two", code: title,
+		open: open, load: libraries.Load{Callers: 1, Time: 2 * time.Second}, replicated: true, distant: true, rounds: 3,
 	}
 }
 

@@ -125,6 +125,28 @@ func TestLockWithADistantReplicaTakesTwoRoundTrips(t *testing.T) {
 	require.Regexp(t, `replica, 30 requests/s \| [1-9][0-9.]+; [1-9][0-9.]+ \| –`, document)
 }
 
+func TestNestedCallAndTransferFillTheirRows(t *testing.T) {
+	t.Parallel()
+	size.NotShort(t)
+	s, stop, err := launch(t.Context())
+	require.NoError(t, err)
+	defer func() { require.NoError(t, stop()) }()
+	redlatch, err := libraries.Choose(libraries.All(nil), "redlatch")
+	require.NoError(t, err)
+	var measured report
+	for _, c := range chosen("nested,transfer", true) {
+		quick := *c
+		quick.load.Time, quick.distant = 300*time.Millisecond, false
+		players, err := quick.measure(t.Context(), plan{rounds: 1, libraries: redlatch}, s)
+		require.NoError(t, err, c.name)
+		require.Positive(t, players[0].turns[0].server.scripts, c.name)
+		measured.Comparisons = append(measured.Comparisons, c.result(players))
+	}
+	document, err := measured.document()
+	require.NoError(t, err)
+	require.Regexp(t, `\| a nested call \| [0-9.]+ ms \| – \|\n\| a fenced transfer \| [0-9.]+ ms \| – \|`, document)
+}
+
 // deafClient hangs until it is closed, whatever its context says.
 type deafClient chan struct{}
 

@@ -15,6 +15,10 @@
 //
 //	go -C bench run ./compare -cases sets -libraries redlatch,redislock
 //
+// A nested call and a fenced transfer, each with a distant replica:
+//
+//	go -C bench run ./compare -cases nested,transfer
+//
 // In a peak and in a flash sale, requests arrive faster than they can be served:
 //
 //	go -C bench run ./compare -cases overload

@@ -91,6 +91,12 @@ var functions = template.FuncMap{
 		}
 		return "–"
 	},
+	"section": func(c result) string {
+		if e := c.of("redlatch"); e != nil {
+			return number(e.Figures[sectionTime].Median/1000) + " ms"
+		}
+		return "–"
+	},
 	"rounds": func(r report) string {
 		fewest, most := 0, 0
 		for _, c := range r.Comparisons {

@@ -36,6 +36,11 @@ type Library struct {
 	HandOff Opener
 	// Sets has callers that draw several names for each section. Nil: it is not measured.
 	Sets Opener
+	// Nested has callers that enter their own free lock twice. Nil: the library has no re-entry.
+	Nested Opener
+	// Transfers has callers that take two free fenced locks, and read both tokens. Nil: the library
+	// has no tokens.
+	Transfers Opener
 	// Permits has callers that share a semaphore. Nil: the library has none.
 	Permits Opener
 	// Service handles the requests of an overload. Nil: it is not measured.

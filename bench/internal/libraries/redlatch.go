@@ -22,6 +22,8 @@ var redlatchLibrary = &Library{
 	Service: redlatchService(config.Config{}),
 	Job:     redlatchJob,
 
+	Nested:    redlatchSections(nestedSection),
+	Transfers: redlatchSections(transferSection),
 	Footprint: redlatchFootprint,
 }
 

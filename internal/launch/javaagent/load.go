@@ -17,8 +17,19 @@ type LoadResult struct {
 
 // Load has one thread for each of the locks, which must name their clients; see Lock.Of. The same
 // lock may be there several times. The JVM measures the result by itself.
-func (a *Agent) Load(ctx context.Context, locks []Lock, length time.Duration) (result LoadResult, err error) {
-	value, err := a.call(ctx, &request{Op: "load", Locks: locks, LengthMs: length.Milliseconds()})
+func (a *Agent) Load(ctx context.Context, locks []Lock, length time.Duration) (LoadResult, error) {
+	return a.load(ctx, &request{Op: "load", Locks: locks, LengthMs: length.Milliseconds()})
+}
+
+// LoadOneByOne is like Load, for locks of KindMulti. A section takes the members in their order,
+// fenced ones with their tokens, and releases them backwards. A member that is there twice is
+// re-entered.
+func (a *Agent) LoadOneByOne(ctx context.Context, locks []Lock, length time.Duration) (LoadResult, error) {
+	return a.load(ctx, &request{Op: "load", Locks: locks, LengthMs: length.Milliseconds(), OneByOne: true})
+}
+
+func (a *Agent) load(ctx context.Context, req *request) (result LoadResult, err error) {
+	value, err := a.call(ctx, req)
 	if err != nil {
 		return result, err
 	}

@@ -134,6 +134,26 @@ final class Agent {
         };
     }
 
+    /** Takes the locks in their order, fenced ones with their tokens, and releases them backwards. */
+    private Load.Step stepOneByOne(List<LockSpec> specs) throws Exception {
+        List<RLock> members = new ArrayList<>();
+        for (LockSpec spec : specs) {
+            members.add(locks.get(spec));
+        }
+        return () -> {
+            for (int i = 0; i < members.size(); i++) {
+                if (specs.get(i).kind().equals("fenced")) {
+                    Compat.fenced(members.get(i), "lockAndGetToken", new Class<?>[0]);
+                } else {
+                    members.get(i).lock();
+                }
+            }
+            for (int i = members.size() - 1; i >= 0; i--) {
+                members.get(i).unlock();
+            }
+        };
+    }
+
     private NamedThread thread(Request request) {
         return threads.computeIfAbsent(request.text("thread"), NamedThread::new);
     }
@@ -183,7 +203,8 @@ final class Agent {
     private Object load(Request request) throws Exception {
         List<Load.Step> callers = new ArrayList<>();
         for (Request lock : request.objects("locks")) {
-            callers.add(step(LockSpec.read(lock)));
+            LockSpec spec = LockSpec.read(lock);
+            callers.add(request.flag("oneByOne") ? stepOneByOne(spec.members()) : step(spec));
         }
         if (callers.isEmpty()) {
             throw new BadRequest("a load needs locks");

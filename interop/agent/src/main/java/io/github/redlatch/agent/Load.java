@@ -21,7 +21,7 @@ final class Load {
 
     /** One section. */
     interface Step {
-        void run() throws InterruptedException;
+        void run() throws Exception;
     }
 
     private final long lengthNs;
@@ -83,7 +83,7 @@ final class Load {
                 }
                 from = now;
             }
-        } catch (RuntimeException | InterruptedException e) {
+        } catch (Exception e) {
             firstError.compareAndSet(null, e);
         }
         return Arrays.copyOf(times, count);
