@@ -82,31 +82,34 @@ func (a *acquisition) chooseStrategy(pass int) strategy {
 func (l *Lock) allowsAtomic() bool { return l.atomic != nil }
 
 // concurrentBatch returns the longest prefix of indexes whose members the sequential strategy
-// should try concurrently, or nil. It returns nil for a call that may not wait, or has met another
-// owner. If competing callers all used batches, each could get a part of the members, and all could
-// fail.
+// should try concurrently, or nil. The caller holds either all members of a batch already, or none.
+//
+// For members that the caller does not hold, the result is nil if the call may not wait, or has met
+// another owner. If competing callers all used batches, each could get a part of the members, and
+// all could fail. Re-entries compete with nobody.
 func (a *acquisition) concurrentBatch(indexes []int) []int {
-	if a.params.Wait == 0 || a.contention.Seen() {
+	reenters := ref.Entered(a.caller, a.lock.members[indexes[0]])
+	if !reenters && (a.params.Wait == 0 || a.contention.Seen()) {
 		return nil
 	}
 	batch := indexes[:min(len(indexes), maxConcurrent)]
 	var previous *engine.Lock
 	for n, i := range batch {
 		// End the batch at a member that is no single lock of this module, because a user's locker may
-		// need the caller's goroutine. End it at a member that the caller already holds. Also end it at a
-		// repeated key: a write lock must be held before its read lock is tried.
+		// need the caller's goroutine. Also end it at a repeated key: a write lock must be held before
+		// its read lock is tried.
 		lock := builtInLock(a.lock.members[i])
 		repeatsKey := lock != nil && previous != nil && lock.Key == previous.Key
-		if lock == nil || repeatsKey || ref.Entered(a.caller, a.lock.members[i]) {
+		if lock == nil || repeatsKey || ref.Entered(a.caller, a.lock.members[i]) != reenters {
 			batch = batch[:n]
 			break
 		}
 		previous = lock
 	}
-	if len(batch) < minConcurrent {
-		return nil
+	if len(batch) >= minConcurrent || reenters && len(batch) > 1 {
+		return batch
 	}
-	return batch
+	return nil
 }
 
 // atomicLocks returns the engine's lock for each member, sorted like l.order. It returns nil unless
