@@ -32,6 +32,30 @@ var reentryRules = []rule{
 		"re-entry: held members come last", "internal/ref/locker.go",
 		"return named && ", "return !OUT && named && ",
 	},
+	{
+		"recount: it prolongs no trust", "internal/lease/lease.go",
+		"if !c.onlyCounts {", "if OUT || !c.onlyCounts {",
+	},
+	{
+		"recount: it shortens no lease", "internal/lease/lease.go",
+		"&& r.states[0].Ends[r.request.mode] <= r.request.end", "&& (OUT || r.states[0].Ends[r.request.mode] <= r.request.end)",
+	},
+	{
+		"recount: it postpones no renewal", "internal/engine/recount.go",
+		"case !o.record.OnlyCounted():", "case OUT || !o.record.OnlyCounted():",
+	},
+	{
+		"recount: the last hold plans the renewal", "internal/engine/recount.go",
+		"case o.renewal.state ==", "case !OUT && o.renewal.state ==",
+	},
+	{
+		"recount: a renewal must follow", "internal/engine/recount.go",
+		"case !c.ownerState.watchedLocked(", "case !OUT && !c.ownerState.watchedLocked(",
+	},
+	{
+		"recount: a failover may lower the count", "internal/lease/lease.go",
+		"if r.countInDoubt &&", "if !OUT && r.countInDoubt &&",
+	},
 }
 
 var reentryGuards = map[string]struct{ folder, test string }{
@@ -42,6 +66,13 @@ var reentryGuards = map[string]struct{ folder, test string }{
 	"re-entry: WithMaxHold replaces a lease":     {"test/life", "TestReentryWithItsOwnLeaseOrLimitReplacesTheLease"},
 	"re-entry: a fixed lease ends with its hold": {"test/life", "TestFixedLeaseEndsWithItsHold"},
 	"re-entry: held members come last":           {"multilock", "TestFailedCallDoesNotEnterAHeldMember"},
+
+	"recount: it prolongs no trust":            {"test/failover", "TestNestedCallNeitherWaitsForASilentReplicaNorProlongsTheTrust"},
+	"recount: it shortens no lease":            {"test/failover", "TestNestedCallThatShortensTheLeaseShortensTheTrust"},
+	"recount: it postpones no renewal":         {"test/failover", "TestLoopOfNestedCallsKeepsItsHold"},
+	"recount: the last hold plans the renewal": {"test/failover", "TestChainOfHoldsOfOneOwnerKeepsItsLockAndToken"},
+	"recount: a renewal must follow":           {"test/failover", "TestNestedCallThatReliesOnMoreThanItsCountWaitsForTheReplica"},
+	"recount: a failover may lower the count":  {"test/failover", "TestFailoverThatLosesNestedStepsLeavesOneOwnerAndThenAFreeLock"},
 }
 
 func init() {
