@@ -96,7 +96,7 @@ const (
 	// SyncedSlavesAny is the default, as in Redisson. An acquisition waits with WAIT until one
 	// replica acknowledges it. If replicas are alive and none acknowledges, the call fails, and a
 	// new lock is released again. Once all replicas are gone, locks go on without them. A renewal
-	// needs no acknowledgement, nor does the Unlock of a re-entered lock, which renews the lease too.
+	// needs no acknowledgement, nor do most re-entries, nor does the Unlock of a re-entered lock.
 	// So if the only replica lags but still answers, acquisitions fail for as long as it lags.
 	//
 	// A replica is gone when the master has not heard from it for 1 to 2 s. Without sentinels or a

@@ -33,7 +33,8 @@
 //  3. tryAcquire takes the owner's request lock, and checks with the waiter that this call may send
 //     a request now. As a rule, only the first call in the client's wait queue for the lock may.
 //  4. requestRelocking and sendRelocking run the kind's Acquire script (lua/plain/acquire.lua for
-//     the plain lock), or its Reenter script if the owner holds the lock already.
+//     the plain lock), or its Reenter script if the owner holds the lock already. Most re-entries
+//     wait for no replica (recount.go).
 //  5. After a grant, grantLocked creates the Hold and schedules its first renewal. After a refusal,
 //     the call waits. After a lost reply, the client must find out what the request did; see "In
 //     doubt" below.
