@@ -46,7 +46,7 @@ func (s inMemory) members(cfg config.Config) (members []redlatch.Locker) {
 }
 
 func (s inMemory) red(cfg config.Config) *multilock.Lock {
-	return multilock.NewRed(s.members(cfg)...)
+	return redOf(s.members(cfg))
 }
 
 func restart(server *redlatchtest.Server) {
@@ -92,7 +92,7 @@ func TestRedHoldOutlivesARollingRestartBesideWaiters(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newInMemory(t, servers)
 			members := s.members(config.Config{})
-			hold := fixture.Take(t, multilock.NewRed(members...))
+			hold := fixture.Take(t, redOf(members))
 			got, stop := waitFor(t, 2, s.red(config.Config{}), s.red(config.Config{}), s.red(config.Config{}))
 			defer stop()
 			time.Sleep(2 * time.Second)
@@ -212,7 +212,7 @@ func TestRedHoldHealsBesideAStreamOfAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newInMemory(t, 3)
 		members := s.members(config.Config{})
-		hold := fixture.Take(t, multilock.NewRed(members...))
+		hold := fixture.Take(t, redOf(members))
 		other := rlock.New(s[0].Client(), key)
 		forceUnlock(t, members[0])
 		for range 30 {
@@ -233,7 +233,7 @@ func TestMemberThatWasTakenAgainIsWatchedLikeTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newInMemory(t, 3)
 		members := s.members(config.Config{})
-		hold := fixture.Take(t, multilock.NewRed(members...))
+		hold := fixture.Take(t, redOf(members))
 		for range 2 {
 			s[0].Lose()
 			time.Sleep(healTime)
@@ -266,7 +266,7 @@ func TestRedHoldTakesAMemberThatWasMissingAtFirst(t *testing.T) {
 					s[0].Down()
 					time.AfterFunc(time.Second, s[0].Up)
 				}
-				hold := fixture.Take(t, multilock.NewRed(members...))
+				hold := fixture.Take(t, redOf(members))
 				owner := hold.Owner()
 				time.Sleep(healTime)
 				requireHas(t, hold, members[0])
@@ -349,7 +349,7 @@ func TestMemberThatNeverConnectedCostsNoMoreThanABrokenOne(t *testing.T) {
 						s[broken].Freeze()
 					}
 					members := s.members(config.Config{LazyOpen: true, Timeout: time.Second})
-					lock := multilock.NewRed(members...)
+					lock := redOf(members)
 					synctest.Wait() // for the first attempts to connect
 					for _, opts := range waits {
 						began := time.Now()
@@ -402,7 +402,7 @@ func TestReentryDoesNotEscapeMaxHoldByTakingMembersAgain(t *testing.T) {
 			cfg := config.Config{LockWatchdogTimeout: time.Duration(i+1) * 10 * time.Second}
 			members = append(members, rlock.New(server.Open(cfg), key))
 		}
-		red := multilock.NewRed(members...)
+		red := redOf(members)
 		outer := fixture.Take(t, red, redlatch.WithMaxHold(time.Minute))
 		inner := fixture.TakeAs(t, outer.Context(), red)
 		time.Sleep(time.Minute + 31*time.Second)
@@ -437,7 +437,7 @@ func TestMemberThatIsTakenAgainDuringUnlockIsReleased(t *testing.T) {
 			<-unlocked
 		}}
 		other := fixture.Take(t, rlock.New(s[2].Client(), key))
-		hold, err := multilock.NewRed(members...).TryLock(t.Context())
+		hold, err := redOf(members).TryLock(t.Context())
 		require.NoError(t, err)
 		fixture.Release(t, other)
 		fixture.Within(t, granted, "the grant of the missing member")

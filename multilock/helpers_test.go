@@ -3,6 +3,7 @@ package multilock_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -88,9 +89,13 @@ func takeTurns(t *testing.T, turns int, locks ...*multilock.Lock) {
 	work.Wait()
 }
 
+type forcible interface {
+	ForceUnlock(context.Context) (bool, error)
+}
+
 func forceUnlock(t *testing.T, l redlatch.Locker) {
 	t.Helper()
-	freed, err := l.(*rlock.Lock).ForceUnlock(t.Context())
+	freed, err := l.(forcible).ForceUnlock(t.Context())
 	require.NoError(t, err)
 	require.True(t, freed)
 }
@@ -104,8 +109,13 @@ type servers struct {
 
 func startServers(t *testing.T) servers {
 	t.Helper()
+	return startSoManyServers(t, 3)
+}
+
+func startSoManyServers(t *testing.T, n int) servers {
+	t.Helper()
 	of := make(map[*redistest.Relay]*redistest.Server)
-	for range 3 {
+	for range n {
 		server := redistest.Start(t)
 		of[redistest.NewRelay(t, server)] = server
 	}
@@ -133,8 +143,19 @@ func (s servers) process(t *testing.T, changes ...func(*config.Config)) process 
 		c := fixture.Observed(t, relay.URL(), p.seen, changes...)
 		p.clients, p.members = append(p.clients, c), append(p.members, rlock.New(c, key))
 	}
-	p.Lock = multilock.NewRed(p.members...)
+	p.Lock = redOf(p.members)
 	return p
+}
+
+// redOf returns a RedLock of members that are in the common order. It lists the first member last,
+// so that no member has the same position in both orders.
+func redOf(members []redlatch.Locker) *multilock.Lock {
+	return multilock.NewRed(slices.Concat(members[1:], members[:1])...)
+}
+
+// member is what errors call the member at server i; see redOf.
+func (p process) member(i int) string {
+	return fmt.Sprint("member ", (i+len(p.members)-1)%len(p.members)+1)
 }
 
 // warm makes the scripts known to the servers, so that each request is a single command.

@@ -66,7 +66,7 @@ func TestSlowMemberIsTakenAgainAfterTheWait(t *testing.T) {
 			servers = append(servers, redlatchtest.New(t))
 			members = append(members, rlock.New(servers[len(servers)-1].Client(), key))
 		}
-		hold := redlatchtest.Hold(t, multilock.NewRed(members...), redlatch.WithWait(time.Second))
+		hold := redlatchtest.Hold(t, redOf(members), redlatch.WithWait(time.Second))
 		servers[0].Lose()
 		servers[0].Delay(200 * time.Millisecond)
 		time.Sleep(time.Minute)
@@ -111,7 +111,7 @@ func TestSlowServerIsWaitedForAndHeld(t *testing.T) {
 	hold := waiter.Succeeds()
 	require.Equal(t, 3, s.holders(t))
 	require.Equal(t, key, p.Name())
-	require.Equal(t, p.clients[0].ID(), hold.Owner().ClientID())
+	require.Equal(t, p.clients[1].ID(), hold.Owner().ClientID(), "the first member that redOf lists")
 	fixture.IsHeld(t, s.process(t).Lock)
 	fixture.Release(t, hold)
 	require.Zero(t, s.holders(t))
@@ -128,10 +128,10 @@ func TestMajorityOfDeadServersIsAnErrorThatNamesThem(t *testing.T) {
 		for _, opts := range waits {
 			_, err := p.Lock.Lock(t.Context(), opts...)
 			require.NotErrorIs(t, err, redlatch.ErrNotAcquired, "broken servers are no contention")
-			for _, words := range []string{"member 1", "member 3", "refused"} {
+			for _, words := range []string{p.member(0), p.member(2), "refused"} {
 				require.ErrorContains(t, err, words)
 			}
-			require.NotContains(t, err.Error(), "member 2")
+			require.NotContains(t, err.Error(), p.member(1))
 			require.Zero(t, s.holders(t))
 		}
 	})
@@ -167,8 +167,8 @@ func TestDeadServerAndAnotherHolderTogetherAreContention(t *testing.T) {
 		rival := fixture.Take(t, there.members[1])
 		_, err := here.TryLock(t.Context())
 		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
-		require.ErrorContains(t, err, "member 1")
-		require.ErrorContains(t, err, "member 2")
+		require.ErrorContains(t, err, here.member(0))
+		require.ErrorContains(t, err, here.member(1))
 		waiter := fixture.Start(t, here.Lock)
 		fixture.AwaitWaiter(t, s.of[1], key)
 		fixture.Release(t, rival)
@@ -223,7 +223,7 @@ func TestLossOfTheMajorityIsALossAndSaysWhy(t *testing.T) {
 		require.NoError(t, hold.Err())
 		forceUnlock(t, p.members[2])
 		fixture.RequireLost(t, hold, redlatch.ErrLost)
-		for _, words := range []string{"member 1", "member 3", "by force"} {
+		for _, words := range []string{p.member(0), p.member(2), "by force"} {
 			require.ErrorContains(t, context.Cause(hold.Context()), words)
 		}
 		require.Equal(t, 1, s.holders(t))
@@ -256,7 +256,7 @@ func TestRedIsValidAsLongAsAMajority(t *testing.T) {
 		for i, timeout := range []time.Duration{time.Minute, 10 * time.Second, 30 * time.Second} {
 			members = append(members, rlock.New(fixture.Open(t, s.of[i].URL(), fixture.Watchdog(timeout)), key))
 		}
-		hold := fixture.Take(t, multilock.NewRed(members...))
+		hold := fixture.Take(t, redOf(members))
 		left := time.Until(hold.ValidUntil())
 		require.LessOrEqual(t, left, 30*time.Second, "two of them can be trusted so long")
 		require.Greater(t, left, 20*time.Second)
@@ -332,8 +332,8 @@ func TestUnlockReportsMembersThatMayStayHeld(t *testing.T) {
 		s.relays[0].Down()
 		s.relays[1].Down()
 		err := hold.Unlock(t.Context())
-		require.ErrorContains(t, err, "member 1")
-		require.ErrorContains(t, err, "member 2")
+		require.ErrorContains(t, err, p.member(0))
+		require.ErrorContains(t, err, p.member(1))
 		require.NotErrorIs(t, err, redlatch.ErrLost)
 		s.relays[0].Up(t)
 		s.relays[1].Up(t)
@@ -447,7 +447,7 @@ func TestOwnerHoldsARedLockWithAMajority(t *testing.T) {
 		requireHeldBy(t, p.Lock, owner, true)
 		fixture.Release(t, second)
 		_, err := p.IsHeldBy(t.Context(), owner)
-		require.ErrorContains(t, err, "member 2", "its answer decides")
+		require.ErrorContains(t, err, p.member(1), "its answer decides")
 		fixture.Release(t, first)
 		requireHeldBy(t, p.Lock, owner, false)
 	})
@@ -463,7 +463,7 @@ func TestSecondEntryOfARedLockHasTheOwnerOfTheFirst(t *testing.T) {
 			server, client := fixture.StartServer(t)
 			servers, members = append(servers, server), append(members, rlock.New(client, key))
 		}
-		red := multilock.NewRed(members...)
+		red := redOf(members)
 		busy := fixture.Take(t, rlock.New(fixture.Open(t, servers[0].URL()), key))
 		outer := fixture.Take(t, red)
 		fixture.Release(t, busy)

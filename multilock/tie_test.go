@@ -43,7 +43,7 @@ func withTie(t *testing.T, name any, members int, test func(*testing.T, tie)) {
 				own, r.rivals = append(own, rlock.New(server.Client(), key)), append(r.rivals, rlock.New(server.Client(), key))
 				fixture.IsFree(t, own[i]) // so that the server knows the scripts
 			}
-			r.red = multilock.NewRed(own...)
+			r.red = redOf(own)
 			test(t, r)
 		})
 	})
@@ -164,5 +164,5 @@ func redLockNear(t *testing.T, servers []*redistest.Server, near int) redlatch.L
 		})
 		members = append(members, rlock.New(client, key))
 	}
-	return multilock.NewRed(members...)
+	return multilock.NewRed(slices.Concat(members[near:], members[:near])...)
 }
