@@ -2,12 +2,15 @@ package locks
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
 func TestOnlyMarksOfJobsCountAsMarks(t *testing.T) {
@@ -39,11 +42,58 @@ func TestOnlyMarksOfJobsCountAsMarks(t *testing.T) {
 			require.NoError(t, err)
 			holder := Holder{Owner: fmt.Sprint("id:", l.thread), Ticket: l.thread == ticket}
 			found := Lock{Name: "a:2027-01-05T" + l.due + "Z", Kind: Plain, TTL: Millis(expires.Sub(now)), Holders: []Holder{holder}}
-			if maybe, ok := asCandidate(found, now); ok {
+			found.readAt = now
+			if maybe, ok := asCandidate(found); ok {
 				candidates[found.Name] = maybe
 			}
 		}
 		marks, _ := confirmMarks(candidates)
 		require.Len(t, marks, c.marks, name)
 	}
+}
+
+// findMarks searches a server that has two marks of a Java job. decide stands for the network.
+func findMarks(t *testing.T, decide func(cmd []string) redistest.Action) Found {
+	t.Helper()
+	server := redistest.Start(t)
+	minute := time.Now().UTC().Truncate(time.Minute)
+	for _, due := range []time.Time{minute.Add(-time.Minute), minute} {
+		name := "billing:" + due.Format(time.RFC3339)
+		server.Do(t, "HSET", name, "8743c9c0-0795-4907-87fd-6c719a6b4586:47", "1")
+		server.Do(t, "EXPIREAT", name, strconv.FormatInt(due.Add(time.Minute+markOutlasts).Unix(), 10))
+	}
+	relay := redistest.NewRelay(t, server)
+	servers, err := Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(relay.URL())}), "")
+	require.NoError(t, err)
+	defer servers.Close()
+	relay.OnRequest(decide)
+	found, err := servers.Find(t.Context(), Search{CountMarks: true})
+	require.NoError(t, err)
+	return found
+}
+
+func TestLateRepliesTurnNoMarkIntoALock(t *testing.T) {
+	t.Parallel()
+	found := findMarks(t, func(cmd []string) redistest.Action {
+		if cmd[0] != "PTTL" {
+			return redistest.Pass()
+		}
+		late := make(chan struct{})
+		time.AfterFunc(expiryTolerance+time.Second/2, func() { close(late) })
+		return redistest.HoldReply(late)
+	})
+	require.Empty(t, found.Locks)
+	require.Equal(t, 2, found.Marks)
+}
+
+func TestMarksAreListedAsLocksIfTheServerHidesItsTime(t *testing.T) {
+	t.Parallel()
+	found := findMarks(t, func(cmd []string) redistest.Action {
+		if cmd[0] != "TIME" {
+			return redistest.Pass()
+		}
+		return redistest.AnswerError("NOPERM User locks has no permissions to run the 'time' command")
+	})
+	require.Len(t, found.Locks, 2)
+	require.Zero(t, found.Marks)
 }

@@ -25,8 +25,8 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 	for _, name := range names {
 		l := &state{Lock: newLock(name, n.Address()), fields: make(map[string]string)}
 		all = append(all, l)
+		queries = append(queries, l.expiry()...)
 		queries = append(queries,
-			Into(&l.TTL, AsTTL, "PTTL", name),
 			IfAny(&l.size, AsNumber, "HLEN", name),
 			IfAny(&l.mode, AsText, "HGET", name, "mode"), // HSCAN may miss this field in a large hash
 			l.nextFields(holdersShown),
@@ -39,6 +39,17 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 		}
 	}
 	return all, queries
+}
+
+// expiry returns the queries for the TTL. A mark is recognised by the moment at which it expires,
+// so the server also tells its time then: the reply can reach the tool seconds later. If the server
+// refuses TIME, marks count as ordinary locks.
+func (s *state) expiry() []Query {
+	queries := []Query{Into(&s.TTL, AsTTL, "PTTL", s.Name)}
+	if markName.MatchString(s.Name) {
+		queries = append(queries, Into(&s.readAt, AsTime, "TIME").IfAllowed(new(bool)))
+	}
+	return queries
 }
 
 // nextFields returns the query that adds about count further fields of the hash to s.fields.
