@@ -250,7 +250,8 @@ func keysToScan(t *testing.T) int {
 	return keys
 }
 
-// Redis blocks during each command, so every command of a scan must be short.
+// Redis blocks during each command, so every command of a scan must be short. The test judges how
+// much work a command asks for, and only logs the times, which depend on the machine.
 func TestLsOfManyKeysSendsNoSlowCommand(t *testing.T) {
 	t.Parallel()
 	const part = 10_000 // a script that runs for long would be an error for the tool
@@ -266,6 +267,7 @@ func TestLsOfManyKeysSendsNoSlowCommand(t *testing.T) {
 	}
 	server.Do(t, "CONFIG", "RESETSTAT")
 	server.Do(t, "SLOWLOG", "RESET")
+	monitor := server.Monitor(t)
 	began := time.Now()
 	require.Len(t, list(t, "--limit", "0", "--timeout", "10m", "--redis", server.URL()), keys/100)
 	t.Logf("%d locks among %d keys took %v", keys/100, keys, time.Since(began).Round(time.Millisecond))
@@ -274,10 +276,40 @@ func TestLsOfManyKeysSendsNoSlowCommand(t *testing.T) {
 	require.NotEmpty(t, times)
 	for _, command := range times { // the slowest ones say more about a busy machine
 		t.Logf("%-12s p50 %s µs, p99 %s µs, p99.9 %s µs", command[1], command[2], command[3], command[4])
-		median, err := strconv.ParseFloat(command[2], 64)
-		require.NoError(t, err)
-		require.Less(t, median, 1000.0, command[1])
 	}
+	steps := 0
+	for _, command := range monitor.Commands(t) {
+		require.LessOrEqual(t, elementsVisited(t, command), 1000, command)
+		if command.Name() == "SCAN" {
+			steps++
+		}
+	}
+	require.Greater(t, steps, keys/1000)
+}
+
+// elementsVisited is about how many keys or fields Redis looks at for a command. It fails the test
+// for a command whose work is not known to have a bound.
+func elementsVisited(t *testing.T, command redistest.Command) int {
+	t.Helper()
+	if strings.Contains(command.String(), "redlatch-probe-") { // each client's probe has a few fixed keys
+		return len(command.Args)
+	}
+	count := "1"
+	switch command.Name() {
+	case "SCAN", "HSCAN":
+		count = command.Args[slices.Index(command.Args, "COUNT")+1]
+	case "HRANDFIELD":
+		count = command.Args[2]
+	case "PUBSUB": // no channel has a subscriber here
+	case "HELLO", "PING", "INFO", "SLOWLOG", "DBSIZE", "TIME", "EXISTS", "PTTL", "GET", "HGET", "HLEN", "LLEN":
+	case "CLIENT":
+		require.NotEqual(t, "LIST", strings.ToUpper(command.Args[1]))
+	default:
+		t.Errorf("the work of this command can grow with the data: %v", command)
+	}
+	n, err := strconv.Atoi(count)
+	require.NoError(t, err, command)
+	return n
 }
 
 func TestLsStopsAtItsLimits(t *testing.T) {
