@@ -150,7 +150,11 @@ func (s servers) process(t *testing.T, changes ...func(*config.Config)) process 
 // redOf returns a RedLock of members that are in the common order. It lists the first member last,
 // so that no member has the same position in both orders.
 func redOf(members []redlatch.Locker) *multilock.Lock {
-	return multilock.NewRed(slices.Concat(members[1:], members[:1])...)
+	return multilock.NewRed(rotated(members, 1)...)
+}
+
+func rotated(members []redlatch.Locker, first int) []redlatch.Locker {
+	return slices.Concat(members[first:], members[:first])
 }
 
 // member is what errors call the member at server i; see redOf.

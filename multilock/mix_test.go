@@ -233,6 +233,10 @@ func TestMix_CloseOfAnyClientLetsRunReleaseItsMembers(t *testing.T) {
 				i := slices.IndexFunc(m.sites, func(s site) bool { return s.client == closed })
 				require.NoError(m, p.clients[i].Close())
 				fixture.Within(m, run.Done, "Run")
+				ended, cancel := context.WithCancelCause(m.Context())
+				cancel(redlatch.ErrClosed) // as the context of a hold of that client
+				_, err := p.TryLock(ended)
+				require.ErrorIs(m, err, redlatch.ErrClosed)
 				m.requireHeld(nil)
 			}
 		}

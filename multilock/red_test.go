@@ -2,7 +2,6 @@ package multilock_test
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -376,7 +375,7 @@ func TestManyCallersGetTheMajorityOneAfterTheOther(t *testing.T) {
 				var locks []*multilock.Lock
 				for i := range c.callers {
 					m, first := s.process(t).members, i%len(s.of)
-					locks = append(locks, multilock.NewRed(slices.Concat(m[first:], m[:first])...))
+					locks = append(locks, multilock.NewRed(rotated(m, first)...))
 				}
 				if c.dead {
 					s.relays[0].Down()

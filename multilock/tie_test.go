@@ -29,8 +29,15 @@ type tie struct {
 	rivals  []redlatch.Locker
 }
 
+// withTie runs a test once for each member with which the list of the RedLock can begin.
 func withTie(t *testing.T, name any, members int, test func(*testing.T, tie)) {
-	t.Run(fmt.Sprint(name), func(t *testing.T) {
+	for first := range members {
+		withTieFrom(t, fmt.Sprint(name, "/listed from ", first), members, first, test)
+	}
+}
+
+func withTieFrom(t *testing.T, name string, members, first int, test func(*testing.T, tie)) {
+	t.Run(name, func(t *testing.T) {
 		t.Parallel()
 		fixture.Virtual(t, func(t *testing.T) {
 			var r tie
@@ -43,7 +50,7 @@ func withTie(t *testing.T, name any, members int, test func(*testing.T, tie)) {
 				own, r.rivals = append(own, rlock.New(server.Client(), key)), append(r.rivals, rlock.New(server.Client(), key))
 				fixture.IsFree(t, own[i]) // so that the server knows the scripts
 			}
-			r.red = redOf(own)
+			r.red = multilock.NewRed(rotated(own, first)...)
 			test(t, r)
 		})
 	})
@@ -164,5 +171,5 @@ func redLockNear(t *testing.T, servers []*redistest.Server, near int) redlatch.L
 		})
 		members = append(members, rlock.New(client, key))
 	}
-	return multilock.NewRed(slices.Concat(members[near:], members[:near])...)
+	return multilock.NewRed(rotated(members, near)...)
 }

@@ -2,6 +2,7 @@ package multilock_test
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,8 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/fencedlock/gate"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -64,6 +67,20 @@ func TestTokens_HasEachFencedLockWithOneCounter(t *testing.T) {
 		}
 		require.Nil(t, redlatch.HoldOf(t.Context()).Tokens())
 	})
+}
+
+func TestTokens_LeaveOutANameWithTwoCountersOnOneServer(t *testing.T) {
+	t.Parallel()
+	server, client := fixture.StartServer(t)
+	for difference, change := range map[string]func(*config.Config){
+		"database": func(c *config.Config) { c.Database = 1 },
+		"key":      func(c *config.Config) { c.NameMapper = config.PrefixMapper(keyPrefix) },
+	} {
+		namesake := fencedlock.New(fixture.Open(t, server.URL(), change), "a")
+		hold := fixture.Take(t, multilock.New(fencedlock.New(client, "b"), namesake, fencedlock.New(client, "a")))
+		require.Equal(t, []string{"b"}, slices.Collect(maps.Keys(hold.Tokens())), difference)
+		fixture.Release(t, hold)
+	}
 }
 
 func TestTokens_StayAfterALossAndNeedNoServer(t *testing.T) {
