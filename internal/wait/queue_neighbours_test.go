@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -68,7 +69,7 @@ func exclusiveKinds() map[string]fixture.MakeLock {
 
 func scenes() map[string]func(scene) {
 	all := map[string]func(scene){
-		"values": scene.groupsShareAValue, "line": scene.waiterLeavesTheLine, "latch": scene.latchOpens,
+		"values": scene.groupsShareAValue, "lists": scene.waitersLeaveTheirLists, "latch": scene.latchOpens,
 		mute + " release": scene.releaseIsNotHeard, mute + " writer": scene.writerLeavesUnheard,
 	}
 	for kind, lock := range exclusiveKinds() {
@@ -113,13 +114,20 @@ func (s scene) groupsShareAValue() {
 	}
 }
 
-func (s scene) waiterLeavesTheLine() {
-	hold := redlatchtest.Hold(s, rlock.New(s.other, s.name))
-	lineExists := func() bool { return s.master.Do(s, "EXISTS", luacall.WaitListKey(keyPrefix+s.name, "")).Int() > 0 }
-	s.at(s.freed/2, func() { assert.True(s, lineExists(), s.name) })
-	s.lock(rlock.New(s.client, s.name), &arrival{patience: patience{cancel: s.freed}})
+// Each set of values has a wait list of its own, which ends with its last entry.
+func (s scene) waitersLeaveTheirLists() {
+	hold := redlatchtest.Hold(s, grouped.New(s.other, s.name, "a", "b"))
+	lists := func() int {
+		return len(slices.DeleteFunc(s.master.Snapshot(s).Entries, func(e redistest.Entry) bool {
+			return !strings.HasPrefix(e.Key, luacall.WaitListKey(keyPrefix+s.name, ""))
+		}))
+	}
+	s.at(0, func() { s.lock(grouped.New(s.client, s.name, "a"), &arrival{patience: patience{cancel: s.freed / 2}}) })
+	s.at(s.freed/4, func() { assert.Equal(s, 2, lists(), s.name) })
+	s.at(s.freed*3/4, func() { assert.Equal(s, 1, lists(), s.name) })
+	s.lock(grouped.New(s.client, s.name, "b"), &arrival{patience: patience{cancel: s.freed}})
 	time.Sleep(10 * msec)
-	assert.False(s, lineExists(), s.name)
+	assert.Zero(s, lists(), s.name)
 	assert.NoError(s, hold.Unlock(s.Context()))
 }
 
