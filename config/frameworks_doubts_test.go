@@ -73,7 +73,8 @@ func (s unsureService) write(t *testing.T) (path string) {
 		require.NoError(t, os.MkdirAll(filepath.Join(folder, filepath.Dir(name)), 0o700))
 		require.NoError(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600))
 	}
-	if path = filepath.Join(folder, "application.properties"); s.yaml {
+	path = filepath.Join(folder, "application.properties")
+	if s.yaml {
 		path = filepath.Join(folder, "application.yml")
 	}
 	require.NoError(t, os.WriteFile(path, []byte(s.text), 0o600))

@@ -1,14 +1,15 @@
 // Package embedded has locks that do not exclude other processes: they are in the memory of this
-// one, and need no Redis. It is for a product that can run on a single node, and for development.
+// process, and need no Redis. It is for a product that can run on a single node, and for
+// development.
 //
 //	client, err := embedded.Open(ctx)
 //	…
 //	err = redlatch.Run(ctx, rlock.New(client, "lock:order:1001"), pack)
 //
-// The client is an ordinary one, whose scripts run in an interpreter for Lua. So all kinds of lock,
-// semaphores, latches and tickets work as with a server. No port and no file is opened, so the tool
-// redlatch can't see these locks; use the lock's Inspect. Only a program that imports this package
-// or redlatchtest links the interpreter.
+// The client is an ordinary client, whose scripts run in an interpreter for Lua. So all kinds of
+// lock, semaphores, latches and tickets work as with a server. No port and no file is opened, so
+// the tool redlatch can't see these locks; use the lock's Inspect. Only a program that imports this
+// package or redlatchtest links the interpreter.
 //
 // Never use it as a fallback while Redis is down: each process would get every lock.
 //
@@ -43,7 +44,7 @@ import (
 // address names the server in logs and errors. Nothing is at that path.
 const address = "unix:///embedded"
 
-var errConnects = errors.New("an embedded client connects to no server, and excludes no other process; " +
+var errServerConfigured = errors.New("an embedded client connects to no server, and excludes no other process; " +
 	"leave Servers and Dialer unset, or use redlatch.Open")
 
 // Open returns a client with the default settings, whose locks count within this process only. ctx
@@ -56,7 +57,7 @@ func Open(ctx context.Context, opts ...redlatch.Option) (*redlatch.Client, error
 // have no effect. Each Database has locks of its own.
 func OpenWith(ctx context.Context, cfg config.Config, opts ...redlatch.Option) (*redlatch.Client, error) {
 	if cfg.Servers.Mode() != config.ModeNone || cfg.Dialer != nil {
-		return nil, &redlatch.Error{Op: "open", Name: "embedded", Err: errConnects}
+		return nil, &redlatch.Error{Op: "open", Name: "embedded", Err: errServerConfigured}
 	}
 	cfg.Servers, cfg.Dialer, cfg.LazyOpen = config.Single(address), serverOf(cfg.Database).Dial, false
 	cfg.Username, cfg.Password, cfg.Credentials = "", "", nil
@@ -64,22 +65,23 @@ func OpenWith(ctx context.Context, cfg config.Config, opts ...redlatch.Option) (
 	if err != nil {
 		return nil, err
 	}
-	ref.SessionOf(client).Wall = steady{}.Now
+	ref.SessionOf(client).Wall = monotonicClock{}.Now
 	return client, nil
 }
 
-// servers has one for each database. A server without connections has no goroutine.
+// servers has one in-memory server for each database. A server without connections has no
+// goroutine.
 var servers sync.Map // of *memredis.Server
 
 func serverOf(database int) *memredis.Server {
-	server, _ := servers.LoadOrStore(database, memredis.New(steady{}))
+	server, _ := servers.LoadOrStore(database, memredis.New(monotonicClock{}))
 	return server.(*memredis.Server)
 }
 
-// steady is a time of day that nobody can set. A step forward would end leases that their holders
-// still trust.
-type steady struct{ memredis.System }
+// monotonicClock gives a time of day that follows the monotonic clock. A forward step of the
+// system's clock would end leases that their holders still trust.
+type monotonicClock struct{ memredis.System }
 
-var start = time.Now()
+var processStart = time.Now()
 
-func (steady) Now() time.Time { return start.Add(time.Since(start)) }
+func (monotonicClock) Now() time.Time { return processStart.Add(time.Since(processStart)) }

@@ -100,7 +100,8 @@ func (f *numberFinder) findings() int {
 
 func (f *numberFinder) declare(name string, by any) *variable {
 	place := fmt.Sprintf("%s %p", name, by)
-	if f.scope = append(f.scope, place); f.variables[place] == nil {
+	f.scope = append(f.scope, place)
+	if f.variables[place] == nil {
 		f.variables[place] = new(variable)
 	}
 	return f.variables[place]

@@ -43,7 +43,8 @@ func TestMajorityIsRefusedOnlyIfWaitingCannotBringOne(t *testing.T) {
 			var members []redlatch.Locker
 			for _, words := range answers {
 				r := fixture.New(t)
-				if members = append(members, r.Lock()); words != "" {
+				members = append(members, r.Lock())
+				if words != "" {
 					r.Relay.Next(redistest.SendsScript(), redistest.AnswerError(words))
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"github.com/redlatch/redlatch/internal/event"
 )
 
-// report tells the observers and the log how the whole call has gone. The members' events can't: a
-// member that was rolled back has reported a success. Only one client gets the event, so that an
-// observer of several clients counts the call once.
+// report tells the observers and the log the result of the whole call. The members' events can't
+// show that result: a member that was rolled back has reported a success. Only one client gets the
+// event, so that an observer of several clients counts the call once.
 func (a *acquisition) report(took time.Duration, err error) {
 	if err != nil {
 		a.contention.GaveUp()

@@ -25,12 +25,12 @@ import (
 
 // Server is a Redis in memory. It is safe for concurrent use.
 type Server struct {
-	t       testing.TB
-	address string
-	redis   *memredis.Server
-	ahead   atomic.Int64 // by how much its clock is ahead of the process's, in nanoseconds
-	serving sync.WaitGroup
-	java    func() *redlatch.Client
+	t          testing.TB
+	address    string
+	redis      *memredis.Server
+	clockAhead atomic.Int64 // how far the server's clock is ahead of the process's clock, in nanoseconds
+	serving    sync.WaitGroup
+	java       func() *redlatch.Client
 
 	mu     sync.Mutex // guards the rest
 	lines  map[*line]struct{}
@@ -69,7 +69,7 @@ func New(t testing.TB) *Server {
 // URL is the address for config.Single, or for a redisson.yaml. Only this process can use it.
 func (s *Server) URL() string { return "redis://" + s.address }
 
-// Client opens a client, which is closed with the test. Each is like a process of its own.
+// Client opens a client, which is closed with the test. Each client acts like a separate process.
 func (s *Server) Client(opts ...redlatch.Option) *redlatch.Client {
 	s.t.Helper()
 	return s.Open(config.Config{}, opts...)
@@ -95,15 +95,15 @@ func (s *Server) Open(cfg config.Config, opts ...redlatch.Option) *redlatch.Clie
 	return client
 }
 
-// Java returns a client that stands for a Java service, the same at each call. A lock looks the
-// same in Redis whether Redisson or Redlatch holds it. As with Redisson, Inspect shows no age,
-// process or code for this client's holds.
+// Java returns a client that stands for a Java service, and returns the same client at each call. A
+// lock looks the same in Redis whether Redisson or Redlatch holds it. As with Redisson, Inspect
+// shows no age, process or code for this client's holds.
 func (s *Server) Java() *redlatch.Client { return s.java() }
 
 var threads atomic.Int64
 
-// Hold takes a lock that must be free, as a thread of its own. In contrast to Redlatch's own
-// owners, it has a small number, as threads in Java have.
+// Hold takes a lock that must be free, as a thread of its own. Unlike Redlatch's own owners, that
+// thread has a small id, as Java's threads do.
 func Hold(t testing.TB, l redlatch.Locker, opts ...redlatch.AcquireOption) *redlatch.Hold {
 	t.Helper()
 	hold, err := l.TryLock(redlatch.WithThreadID(context.Background(), threads.Add(1)), opts...)
@@ -113,14 +113,14 @@ func Hold(t testing.TB, l redlatch.Locker, opts ...redlatch.AcquireOption) *redl
 	return hold
 }
 
-// Advance sets the server's clock ahead, so that leases end by that much earlier. Clients notice it
-// at their next request, such as a renewal. Permits also end by the clock of the client that asks,
-// so for them it works with the clients of Client, Open and Java only.
-func (s *Server) Advance(d time.Duration) { s.ahead.Add(int64(d)) }
+// Advance sets the server's clock ahead, so that leases end by that much earlier. Clients notice
+// the change at their next request, such as a renewal. Permits also end by the clock of the client
+// that asks, so for permits Advance works with the clients of Client, Open and Java only.
+func (s *Server) Advance(d time.Duration) { s.clockAhead.Add(int64(d)) }
 
 // Lose deletes keys without a message, as a failover, an eviction or an operator can do. Without
-// names it deletes everything. Holders notice it at their next renewal. With a NameMapper, pass the
-// mapped names, as [Server.Keys] lists them.
+// names it deletes everything. Holders notice the loss at their next renewal. With a NameMapper,
+// pass the mapped names, as [Server.Keys] lists them.
 func (s *Server) Lose(names ...string) {
 	if len(names) == 0 {
 		s.redis.Clear()
@@ -129,8 +129,8 @@ func (s *Server) Lose(names ...string) {
 	_, _ = s.redis.Do(append([]string{"DEL"}, names...)...)
 }
 
-// Keys are the names of all keys, sorted: locks and what belongs to them. The records of long holds
-// are left out.
+// Keys returns the sorted names of all keys: the locks and their further keys. The records of long
+// holds are left out.
 func (s *Server) Keys() []string {
 	// Probes and records come and go in the background, so their keys would make a user's test flaky.
 	return slices.DeleteFunc(s.redis.Keys(), func(key string) bool {
@@ -139,7 +139,7 @@ func (s *Server) Keys() []string {
 	})
 }
 
-// Delay makes each request take d longer from now on. 0 ends that.
+// Delay makes each request take d longer from now on. Delay(0) removes the delay.
 func (s *Server) Delay(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,8 +155,8 @@ func (s *Server) Freeze() {
 	}
 }
 
-// Thaw ends Freeze. The server then does all that was asked meanwhile, like a process that was
-// stopped.
+// Thaw ends Freeze. The server then runs all requests that arrived meanwhile, like a process that
+// was stopped.
 func (s *Server) Thaw() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -176,14 +176,14 @@ func (s *Server) Down() {
 	}
 }
 
-// Up ends Down.
+// Up makes the server accept connections again after Down.
 func (s *Server) Up() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.down = false
 }
 
-// connect is how clients get their connections.
+// connect returns a new in-memory connection to the server, for a client's dial.
 func (s *Server) connect(context.Context) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,9 +203,9 @@ func (s *Server) connect(context.Context) (net.Conn, error) {
 	return client, nil
 }
 
-// clock is the server's.
+// clock is the server's clock, which Advance can set ahead.
 type clock struct{ s *Server }
 
-func (c clock) Now() time.Time { return time.Now().Add(time.Duration(c.s.ahead.Load())) }
+func (c clock) Now() time.Time { return time.Now().Add(time.Duration(c.s.clockAhead.Load())) }
 
 func (clock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }

@@ -43,7 +43,7 @@ func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.Acq
 	if err == nil {
 		err = ctx.Err()
 	}
-	err = l.use("resume", ticket, err, func(number int64) {
+	err = l.withValidTicket("resume", ticket, err, func(number int64) {
 		delete(l.tickets, number)
 		hold = l.holdLocked(ctx, terms.Lease, nil)
 	})
@@ -53,7 +53,7 @@ func (l *Locker) Resume(ctx context.Context, ticket string, opts ...redlatch.Acq
 // Release is for tickets only; to release a hold, call [redlatch.Hold.Unlock]. Release spends the
 // ticket, as Resume does.
 func (l *Locker) Release(_ context.Context, ticket string) error {
-	return l.use("release", ticket, nil, func(number int64) { delete(l.tickets, number) })
+	return l.withValidTicket("release", ticket, nil, func(number int64) { delete(l.tickets, number) })
 }
 
 // ExtendTicket makes a ticket last for lease at least; see Resume.
@@ -62,7 +62,7 @@ func (l *Locker) ExtendTicket(ctx context.Context, ticket string, lease time.Dur
 	if err == nil {
 		err = ctx.Err()
 	}
-	return l.use("extend ticket", ticket, err, func(number int64) {
+	return l.withValidTicket("extend ticket", ticket, err, func(number int64) {
 		if ends := time.Now().Add(lease); ends.After(l.tickets[number]) {
 			l.tickets[number] = ends
 		}
@@ -74,8 +74,9 @@ func (l *Locker) Ticket(ticket string) redlatch.Locker {
 	return &ref.Ticket[*redlatch.Hold, redlatch.AcquireOption]{Of: l, Text: ticket}
 }
 
-// use calls valid, with the mutex, unless the call is refused already or the ticket does not work.
-func (l *Locker) use(op, text string, refusal error, valid func(number int64)) error {
+// withValidTicket calls valid with the ticket's number, while it holds the mutex. It returns an
+// error instead if refusal is set, or if the ticket is not valid.
+func (l *Locker) withValidTicket(op, text string, refusal error, valid func(number int64)) error {
 	t, err := ticket.For(text, ticketKind, l.key())
 	l.mu.Lock()
 	defer l.mu.Unlock()

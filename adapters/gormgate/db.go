@@ -50,7 +50,8 @@ func (p pool) Begin(ctx context.Context) (sqltx.Transaction[*gorm.DB], error) {
 	return transaction{conn, conn.pool.(gorm.TxCommitter), tx}, nil
 }
 
-// transaction commits and rolls back below GORM, whose methods are not safe for concurrent use.
+// transaction commits and rolls back through the driver, because GORM's methods are not safe for
+// concurrent use.
 type transaction struct {
 	connection
 	gorm.TxCommitter

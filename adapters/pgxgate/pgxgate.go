@@ -101,7 +101,8 @@ func (c connection) Exec(ctx context.Context, query string, args []any) (int64, 
 	return tag.RowsAffected(), err
 }
 
-// Scan needs no translation: pgx.ErrNoRows matches sql.ErrNoRows.
+// Scan reads the first row of a query into dest. The error needs no translation: pgx.ErrNoRows
+// matches sql.ErrNoRows.
 func (c connection) Scan(ctx context.Context, query string, args []any, dest ...any) error {
 	return c.db.QueryRow(ctx, query, args...).Scan(dest...)
 }

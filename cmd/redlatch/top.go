@@ -84,7 +84,7 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	})
 	defer survey.Close()
 	if _, interactive := cli.Terminal(std.Out); !interactive || f.AsJSON || os.Getenv("TERM") == "dumb" {
-		err = f.lines(ctx, limited, std, survey, order)
+		err = f.printEachRefresh(ctx, limited, std, survey, order)
 	} else {
 		screen := top.NewScreen(limited, servers, survey, f.every, order)
 		_, err = tea.NewProgram(screen, tea.WithContext(limited), tea.WithInput(std.In), tea.WithOutput(std.Out)).Run()
@@ -98,10 +98,10 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// lines prints all locks at each refresh, until the context limited is done. The first refresh uses
-// ctx instead. Otherwise a short --for could cancel that refresh, and the output would wrongly show
-// no locks.
-func (f *topFlags) lines(ctx, limited context.Context, std cli.Stdio, survey *locks.Survey, order int) error {
+// printEachRefresh prints all locks at each refresh, until the context limited is done. The first
+// refresh uses ctx instead. Otherwise a short --for could cancel that refresh, and the output would
+// wrongly show no locks.
+func (f *topFlags) printEachRefresh(ctx, limited context.Context, std cli.Stdio, survey *locks.Survey, order int) error {
 	ticker := time.NewTicker(f.every)
 	defer ticker.Stop()
 	for first := true; ; first = false {

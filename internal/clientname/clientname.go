@@ -1,5 +1,5 @@
-// Package clientname makes the names by which CLIENT LIST leads from an owner in Redis to a
-// process.
+// Package clientname builds and parses the names of connections. With these names, CLIENT LIST
+// shows which process an owner in Redis belongs to.
 package clientname
 
 import (
@@ -15,11 +15,11 @@ func Of(label, clientID string) string {
 	if label == "" {
 		label = hostAndProcess()
 	}
-	return prefix + strings.Map(allowed, label) + ":" + clientID
+	return prefix + strings.Map(replaceForbiddenRune, label) + ":" + clientID
 }
 
 // Process names this process in the record of a holder. All pods of a service can have one label,
-// so host and process always follow.
+// so the host and the process id always follow the label.
 func Process(label string) string {
 	const longestLabel = 128 // leaves room for the host within the record's limit
 	if label == "" {
@@ -36,8 +36,8 @@ func hostAndProcess() string {
 	return host + "/" + strconv.Itoa(os.Getpid())
 }
 
-// allowed replaces what CLIENT SETNAME refuses.
-func allowed(r rune) rune {
+// replaceForbiddenRune replaces a character that CLIENT SETNAME refuses.
+func replaceForbiddenRune(r rune) rune {
 	if r > ' ' && r <= '~' {
 		return r
 	}

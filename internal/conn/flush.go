@@ -13,8 +13,8 @@ var ErrRESP2 = errors.New("the connection uses RESP2")
 // WatchFlushes asks the server to announce each FLUSHDB and FLUSHALL on this shared connection. The
 // error is nil if the server agrees. With OPTIN the server tracks no key, so it sends nothing else.
 //
-// Proxies treat CLIENT TRACKING in many ways. The PING behind it shows whether the command has got
-// exactly one reply, and protocol ends the connection otherwise. WatchFlushes also ends a
+// Proxies treat CLIENT TRACKING in many ways. The PING that follows shows whether the command has
+// got exactly one reply, and protocol ends the connection otherwise. WatchFlushes also ends a
 // connection that has stopped at this command, so that other requests can be repeated in time.
 func (c *Conn) WatchFlushes(ctx context.Context) error {
 	if !c.wire.protocol.usesRESP3() {
@@ -33,7 +33,7 @@ func (c *Conn) WatchFlushes(ctx context.Context) error {
 // closeIfStuck closes the connection if it falls silent at CLIENT TRACKING, while the server
 // replies on a new connection. It returns when awaited ends.
 func (c *Conn) closeIfStuck(awaited context.Context) {
-	for c.affordsSecondDial() {
+	for c.mayDialAgain() {
 		next := c.wire.protocol.awaitsTracking()
 		if next {
 			c.wire.health.noteSent(false) // replies to earlier requests have ended the count of silence
@@ -48,8 +48,9 @@ func (c *Conn) closeIfStuck(awaited context.Context) {
 	}
 }
 
-// affordsSecondDial is false where a whole fleet's TLS handshakes may be why the reply is late.
-func (c *Conn) affordsSecondDial() bool {
+// mayDialAgain reports whether the client may test the server with a second connection. The result
+// is false if the TLS handshakes of many clients may be what delays the reply.
+func (c *Conn) mayDialAgain() bool {
 	s := c.connector.server
 	_, encrypted := c.wire.Conn.(*tls.Conn)
 	return !encrypted || s.Connections() == 1 && !s.SlowHandshakes.Active()
@@ -61,7 +62,8 @@ type Flushes struct {
 	Latest time.Time
 }
 
-// Flushes returns the flushes that the server has announced so far. Each of them requests a probe.
+// Flushes returns the flushes that the server has announced so far. Each announcement also requests
+// a probe of the server.
 func (s *Server) Flushes() Flushes {
 	s.flushesMu.Lock()
 	defer s.flushesMu.Unlock()

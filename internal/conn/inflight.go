@@ -43,12 +43,12 @@ var errNoFreeSlot = errors.New("too many requests wait for this server's answer"
 // BeginRetry returns a [NotSentError].
 func (s *Server) BeginRetry(ctx context.Context) error {
 	select {
-	case s.retries <- struct{}{}: // the fast path avoids ctx.Done, which is expensive
+	case s.retrySlots <- struct{}{}: // the fast path avoids ctx.Done, which is expensive
 		return nil
 	default:
 	}
 	select {
-	case s.retries <- struct{}{}:
+	case s.retrySlots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return s.NotSent(fmt.Errorf("%w: %w", errNoFreeSlot, EndOf(ctx)))
@@ -56,7 +56,7 @@ func (s *Server) BeginRetry(ctx context.Context) error {
 }
 
 // EndRetry lets the next waiter retry. Call it once after each successful BeginRetry.
-func (s *Server) EndRetry() { <-s.retries }
+func (s *Server) EndRetry() { <-s.retrySlots }
 
 // acquireSlot waits for an in-flight slot. If c has been replaced or has ended, the slot is on the
 // connection that replaces c. Every error is a [NotSentError].

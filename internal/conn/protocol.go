@@ -20,7 +20,7 @@ type protocol struct {
 
 	mu         sync.Mutex // guards the rest
 	expected   []commandKind
-	last       commandKind // of the command that was sent last
+	last       commandKind // the kind of the command that was sent last
 	resp3      bool        // the server uses RESP3
 	subscribed bool
 	flushed    func() // called for each announcement of a flush; may be nil
@@ -59,8 +59,9 @@ func (p *protocol) usesRESP3() bool {
 	return p.resp3
 }
 
-// sent records the commands in the outgoing bytes b, and returns how many commands await a reply.
-func (p *protocol) sent(b []byte) (open int) {
+// noteSent records the commands in the outgoing bytes b, and returns how many commands await a
+// reply.
+func (p *protocol) noteSent(b []byte) (open int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.written.read(b, func(name []byte) {
@@ -152,9 +153,9 @@ func (r *commandReader) readLine(b []byte) []byte {
 	return nil
 }
 
-// received validates the incoming bytes b, and returns how many of them are valid. After an error,
-// the remaining bytes must not reach rueidis.
-func (p *protocol) received(b []byte) (int, error) { return p.read.scan(b, p.matchReply) }
+// validateReceived validates the incoming bytes b, and returns how many of them are valid. After an
+// error, the remaining bytes must not reach rueidis.
+func (p *protocol) validateReceived(b []byte) (int, error) { return p.read.scan(b, p.matchReply) }
 
 // matchReply matches a complete reply to the oldest command that awaits a reply, and returns
 // errUnexpectedReply if they do not fit. It ignores Pub/Sub messages. kind is the reply's RESP
@@ -164,7 +165,7 @@ func (p *protocol) matchReply(kind byte, head []byte) error {
 	defer p.mu.Unlock()
 	confirmed := false
 	if p.isPush(kind, head) {
-		if string(head) == "invalidate" && p.flushed != nil { // no key is tracked, so it is about all
+		if string(head) == "invalidate" && p.flushed != nil { // no key is tracked, so this is a flush
 			p.flushed()
 		}
 		if confirmed = slices.Contains([]string{"subscribe", "ssubscribe", "psubscribe"}, string(head)); !confirmed {
@@ -214,7 +215,8 @@ func (r commandKind) accepts(kind byte, head []byte, confirmed bool) bool {
 }
 
 // acceptsAroundTracking tells the replies to CLIENT TRACKING and to its PING apart, so that a
-// missing or a second reply reaches no other request. Only a passing state refuses both alike.
+// missing or a second reply reaches no other request. A server gives both commands the same error
+// only in a temporary state.
 func (r commandKind) acceptsAroundTracking(kind byte, head []byte) bool {
 	switch {
 	case kind == '-' && reply.Said(string(head)).Temporary():

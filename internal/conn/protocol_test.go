@@ -76,8 +76,8 @@ func TestBusyReplyToUnsubscribeReachesNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	for reply, want := range map[string]error{"-BUSY a script runs\r\n": errUnexpectedReply, "-NOPERM no right\r\n": nil, "+PONG\r\n": nil} {
 		var p protocol
-		p.sent([]byte("*1\r\n$11\r\nUNSUBSCRIBE\r\n*1\r\n$4\r\nPING\r\n*1\r\n$7\r\nEVALSHA\r\n"))
-		_, err := p.received([]byte(reply))
+		p.noteSent([]byte("*1\r\n$11\r\nUNSUBSCRIBE\r\n*1\r\n$4\r\nPING\r\n*1\r\n$7\r\nEVALSHA\r\n"))
+		_, err := p.validateReceived([]byte(reply))
 		require.ErrorIs(t, err, want, reply)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // Server holds the connections to one server, and opens each connection on first use.
 type Server struct {
-	SlowHandshakes SlowHandshakes // the DialFunc passes it to Dial
+	SlowHandshakes SlowHandshakes // the DialFunc passes this state to Dial
 
 	address         string
 	sentinel        bool
@@ -21,23 +21,23 @@ type Server struct {
 	synchronous     connector   // for a request while no other request is in flight
 	exclusive       connector   // for pipelines that block the connection, as WAIT does
 	synchronousBusy atomic.Bool // the synchronous connection is in use
-	slow            atomic.Bool // a recent synchronous request was slow, so avoid that connection
+	synchronousSlow atomic.Bool // a recent synchronous request was slow, so avoid that connection
 
 	connections   atomic.Int64  // counts the shared connections opened so far
 	probeRequests chan struct{} // capacity one; signals that the server should be probed
-	retries       chan struct{} // semaphore: each element is a waiter's retry in flight
+	retrySlots    chan struct{} // semaphore: each element is a waiter's retry in flight
 
 	dismissal atomic.Pointer[dismissal] // the signal that the next Dismiss will send
 
 	flushesMu sync.Mutex // guards flushes
 	flushes   Flushes
 
-	lookups  lookupWatch
-	vanished func()
-	remark   func() string
+	lookups    lookupWatch
+	onVanished func()
+	remark     func() string
 
-	life context.Context // cancelled by Close
-	end  context.CancelFunc
+	life       context.Context // cancelled by Close
+	cancelLife context.CancelFunc
 }
 
 // ServerOptions describe a [Server].
@@ -54,11 +54,11 @@ type ServerOptions struct {
 
 // NewServer returns a Server without connecting to it. cfg must have its defaults filled in.
 func NewServer(cfg config.Config, o ServerOptions) *Server {
-	s := &Server{address: o.Address, sentinel: o.Sentinel, vanished: o.Vanished, remark: o.Remark}
+	s := &Server{address: o.Address, sentinel: o.Sentinel, onVanished: o.Vanished, remark: o.Remark}
 	s.probeRequests = make(chan struct{}, 1)
-	s.retries = make(chan struct{}, retrySlots)
+	s.retrySlots = make(chan struct{}, retrySlots)
 	s.dismissal.Store(&dismissal{done: make(chan struct{})})
-	s.life, s.end = context.WithCancel(context.Background())
+	s.life, s.cancelLife = context.WithCancel(context.Background())
 	s.requests.init(s, o.Dial, false, maxSilence(cfg))
 	s.synchronous.init(s, o.Dial, true, maxSilence(cfg))
 	s.exclusive.init(s, o.Dial, true, maxSilence(cfg))
@@ -69,8 +69,8 @@ func NewServer(cfg config.Config, o ServerOptions) *Server {
 // Address returns the address at which the server is dialled.
 func (s *Server) Address() string { return s.address }
 
-// Current returns the shared connection, or nil if that is missing, broken or silent. Unlike Conn,
-// it never connects.
+// Current returns the shared connection, or nil if that connection is missing, broken or silent.
+// Unlike Conn, it never connects.
 func (s *Server) Current() *Conn {
 	conn, _ := s.requests.currentOr(nil)
 	return conn
@@ -99,7 +99,7 @@ func (s *Server) Dismiss(why error) {
 
 // Close closes all connections, cancels the attempts to connect, and waits for their goroutines.
 func (s *Server) Close() {
-	s.end()
+	s.cancelLife()
 	s.exclusive.close()
 	s.synchronous.close()
 	s.requests.close()

@@ -56,7 +56,7 @@ const (
 // turns waiting for each other. Nor does it yield after a full buffer: the next packet is ready.
 func (w *wire) Write(b []byte) (int, error) {
 	w.health.noteSent(!w.protocol.awaitsReply())
-	open := w.protocol.sent(b)
+	open := w.protocol.noteSent(b)
 	n, err := w.Conn.Write(b)
 	if !w.synchronous && open >= yieldThreshold && len(b) < bufferSize {
 		w.yield(runtime.Gosched)
@@ -89,7 +89,7 @@ func (w *wire) Read(b []byte) (int, error) {
 			line, _, _ := strings.Cut(string(b[:n]), "\r\n")
 			w.firstLine.Store(&line)
 		}
-		good, broken := w.protocol.received(b[:n])
+		good, broken := w.protocol.validateReceived(b[:n])
 		if broken != nil {
 			return good, broken
 		}

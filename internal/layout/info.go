@@ -20,7 +20,7 @@ func (i Info) Fields(yield func(name, value string) bool) {
 	}
 }
 
-// Field is the value of a field; empty if the reply has none.
+// Field returns the value of a field, or "" if the reply lacks that field.
 func (i Info) Field(name string) string {
 	for key, value := range i.Fields {
 		if key == name {
@@ -30,13 +30,13 @@ func (i Info) Field(name string) string {
 	return ""
 }
 
-// Number is a field as a number; 0 if it is none.
+// Number returns the value of a field as a number, or 0 if the field is missing or no number.
 func (i Info) Number(name string) int64 {
 	n, _ := strconv.ParseInt(i.Field(name), 10, 64)
 	return n
 }
 
-// ReplicaOf returns the address of a replica's master. It is false for a master.
+// ReplicaOf returns the address of a replica's master. The result is false for a master.
 func (i Info) ReplicaOf() (master string, is bool) {
 	return net.JoinHostPort(i.Field("master_host"), i.Field("master_port")), i.Field("role") == "slave"
 }
@@ -46,8 +46,8 @@ func (i Info) TellsEvictionPolicy() bool { return i.Field("maxmemory_policy") !=
 
 // EvictionPolicy returns the maxmemory-policy of a server that deletes keys when its memory is
 // full, and otherwise "". Each such policy can delete a held lock, because lock keys have a TTL. A
-// server that hides its policy is assumed not to evict, and a server that hides its limit to have
-// one.
+// server that hides its policy is assumed not to evict, and a server that hides its memory limit is
+// assumed to have a limit.
 func (i Info) EvictionPolicy() string {
 	if policy := i.Field("maxmemory_policy"); policy != "noeviction" && i.Field("maxmemory") != "0" {
 		return policy
@@ -57,10 +57,10 @@ func (i Info) EvictionPolicy() string {
 
 // Replication is what a master says of its replicas in INFO replication.
 type Replication struct {
-	History string // as in Role
-	Demoted bool   // it is a replica itself
-	// Backlog says that it keeps what replicas may have missed. It does so for an hour after the last
-	// one has left, or after it was a replica itself.
+	History string // the replication id, as in Role
+	Demoted bool   // the server is a replica itself
+	// Backlog says that the master keeps the writes that replicas may have missed. The master does so
+	// for an hour after its last replica has left, or after it was a replica itself.
 	Backlog  bool
 	Replicas []Replica // the highest offset first
 	// ToolOffsets has the offset that each tool has acknowledged. A tool is no replica, but WAIT
@@ -68,7 +68,7 @@ type Replication struct {
 	ToolOffsets []int64
 	// Syncs is how often a replica has connected. It is 0 unless the reply has the section stats.
 	Syncs int64
-	// Presumed says that the master refuses INFO, so the list is not its own. See [Presume].
+	// Presumed says that the master refuses INFO, so the list comes from other servers. See [Presume].
 	Presumed bool
 	// Counted says that the master lists no replica, so Replicas comes from connected_slaves.
 	Counted bool
@@ -76,17 +76,18 @@ type Replication struct {
 
 // Replica is a line such as "slave0:ip=…,port=…,state=online,offset=7,lag=0".
 type Replica struct {
-	Address string // as the master calls it, and unique in its list
-	Online  bool   // it has got its first copy, but may still load it
-	Offset  int64  // that it has acknowledged
-	Lag     int    // whole seconds since the master has heard from it; -1: not known
+	Address string // the address that the master reports; unique within the list
+	Online  bool   // the replica has received the initial data, but may still be loading it
+	Offset  int64  // the replication offset that the replica has acknowledged
+	Lag     int    // whole seconds since the master has heard from the replica; -1 if unknown
 }
 
-// maxReplicas bounds what a wrong answer can cost.
+// maxReplicas limits the replicas that are read from one reply, so that a wrong reply costs little.
 const maxReplicas = 1000
 
 // ReadReplication reads INFO replication. Servers differ in which fields they have, and in their
-// order. Some only count their replicas, and Redis 8.4 counts the targets of moving slots so.
+// order. Some servers only count their replicas. Redis 8.4 includes the targets of moving slots in
+// that count.
 func ReadReplication(text string) Replication {
 	info := Info(text)
 	r := Replication{
@@ -102,13 +103,13 @@ func ReadReplication(text string) Replication {
 			case IsTool(listed.Address):
 				r.ToolOffsets = append(r.ToolOffsets, listed.Offset)
 			case !isRDBChannel(value):
-				r.add(listed)
+				r.addReplica(listed)
 			}
 		}
 	}
 	if !hasLines {
 		for range min(info.Number("connected_slaves"), maxReplicas) {
-			r.add(Replica{Online: true, Lag: -1})
+			r.addReplica(Replica{Online: true, Lag: -1})
 		}
 		r.Counted = len(r.Replicas) > 0
 	}
@@ -122,8 +123,9 @@ func isRDBChannel(line string) bool {
 	return slices.Contains(strings.Split(line, ","), "type=rdb-channel")
 }
 
-// add tells apart replicas behind one NAT.
-func (r *Replication) add(next Replica) {
+// addReplica appends a replica to the list, and makes its address unique. Replicas behind one NAT
+// can have the same address.
+func (r *Replication) addReplica(next Replica) {
 	if slices.ContainsFunc(r.Replicas, func(other Replica) bool { return other.Address == next.Address }) {
 		next.Address += "#" + strconv.Itoa(len(r.Replicas))
 	}
@@ -146,12 +148,13 @@ func readReplica(line string) Replica {
 	return r
 }
 
-// Presume is the list of a master that refuses INFO: the peers that are not down.
+// Presume returns the presumed replica list of a master that refuses INFO: the peers that are not
+// down.
 func Presume(peers []Peer) (r Replication) {
 	r.Presumed = true
 	for _, p := range peers {
 		if !p.Down {
-			r.add(Replica{Address: p.Announced, Online: true, Lag: -1})
+			r.addReplica(Replica{Address: p.Announced, Online: true, Lag: -1})
 		}
 	}
 	return r

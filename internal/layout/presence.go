@@ -9,7 +9,7 @@ type Presence uint32
 // The values of Presence, in rising order.
 const (
 	Unread   Presence = iota // nothing is known
-	Absent                   // the master has no replica, and no sign of a former one
+	Absent                   // the master has no replica, and no sign of a former replica
 	Traces                   // the master keeps a backlog, so it has lately been copied or been a replica
 	Promoted                 // the master has replaced another master, whose replicas may join within seconds
 	Present                  // the master has a replica, even if that replica still loads its data
@@ -27,15 +27,15 @@ func (r Replication) Presence() Presence {
 	}
 }
 
-// Sightings keeps the highest [Presence] that a client has seen. It never falls, because a master
-// that lists no replica any more may only be cut off from its replicas. The zero value is Unread.
-// It is safe for concurrent use.
+// Sightings keeps the highest [Presence] that a client has seen. The value never falls, because a
+// master that lists no replica any more may only be cut off from its replicas. The zero value is
+// Unread. It is safe for concurrent use.
 type Sightings struct{ highest atomic.Uint32 }
 
-// Highest returns the highest value that Note has got.
+// Highest returns the highest value that was passed to Note.
 func (s *Sightings) Highest() Presence { return Presence(s.highest.Load()) }
 
-// Note records a sighting.
+// Note records p, if p is higher than all earlier values.
 func (s *Sightings) Note(p Presence) {
 	for before := s.Highest(); before < p; before = s.Highest() {
 		s.highest.CompareAndSwap(uint32(before), uint32(p))

@@ -15,7 +15,8 @@ func tables(words string) (views []View) {
 		v := View{By: word[:1], Servers: make(map[string]string), Heard: make(map[string]time.Duration)}
 		for letter := range strings.SplitSeq(word, "") {
 			id := strings.ToUpper(letter)
-			if v.Servers[id] = id; id == letter {
+			v.Servers[id] = id
+			if id == letter {
 				v.Heard[id] = 0
 			}
 		}

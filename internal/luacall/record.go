@@ -16,11 +16,11 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// Record says for how long a holder has had a lock or permits, and which process and code it is.
-// The zero Record stands for a holder without one.
+// Record says for how long a holder has had a lock or permits, and names the holder's process and
+// code. The zero Record stands for a holder without a record.
 type Record struct {
 	Age     time.Duration
-	Process string // one word
+	Process string // the holder's process, without spaces
 	Code    string
 	Duty    bool // the holder is a leader or a job, which holds for long on purpose
 }
@@ -69,18 +69,18 @@ func PermitDigits(stored string) string {
 // will have when the key expires. A reader subtracts the key's TTL, so no two clocks are compared.
 func SetRecord(key string, r Record, ttl time.Duration) Call[string] {
 	ttl = ttl.Truncate(time.Millisecond)
-	process := strings.ReplaceAll(recordText(r.Process), " ", "_")
-	value := fmt.Sprintf("%d %s %s %s", (r.Age + ttl).Milliseconds(), flag(r.Duty), process, recordText(r.Code))
-	return command("SET", key, value, "PX", millis(ttl))
+	process := strings.ReplaceAll(printableRecordText(r.Process), " ", "_")
+	value := fmt.Sprintf("%d %s %s %s", (r.Age + ttl).Milliseconds(), flag(r.Duty), process, printableRecordText(r.Code))
+	return plainCommand("SET", key, value, "PX", millis(ttl))
 }
 
 // DeleteRecord returns the command that deletes a record.
-func DeleteRecord(key string) Call[string] { return command("DEL", key) }
+func DeleteRecord(key string) Call[string] { return plainCommand("DEL", key) }
 
 // ReadRecord returns the commands whose replies [ParseRecord] needs. In this order, a write between
 // the two makes the hold look younger, and never older.
 func ReadRecord(key string) (value, ttl Call[string]) {
-	return command("GET", key), command("PTTL", key)
+	return plainCommand("GET", key), plainCommand("PTTL", key)
 }
 
 // ParseRecord decodes the value and the TTL of a record's key. It returns the zero Record for
@@ -96,11 +96,11 @@ func ParseRecord(value string, ttl time.Duration) Record {
 	if err != nil || ttl <= 0 || ageAtExpiry <= ttl {
 		return Record{}
 	}
-	return Record{Age: ageAtExpiry - ttl, Duty: words[1] == "1", Process: recordText(words[2]), Code: recordText(words[3])}
+	return Record{Age: ageAtExpiry - ttl, Duty: words[1] == "1", Process: printableRecordText(words[2]), Code: printableRecordText(words[3])}
 }
 
-// recordText cuts a text, and replaces each character that a terminal or a log might obey.
-func recordText(text string) string {
+// printableRecordText cuts a text, and replaces each character that a terminal or a log might obey.
+func printableRecordText(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) && r != unicode.ReplacementChar {
 			return r
@@ -109,9 +109,10 @@ func recordText(text string) string {
 	}, clip.To(text, MaxRecordText))
 }
 
-// command returns a Call without a script, which sends a plain command with one key. So it needs no
-// entry in a server's list of allowed scripts. The result is the reply as text, or "" for nil.
-func command(name, key string, args ...string) Call[string] {
+// plainCommand returns a Call without a script, which sends a plain command with one key. Such a
+// call needs no entry in a server's list of allowed scripts. The result is the reply as text, or ""
+// for nil.
+func plainCommand(name, key string, args ...string) Call[string] {
 	return Call[string]{nil, []string{key}, append([]string{name}, args...), func(m rueidis.RedisMessage) (string, error) {
 		switch {
 		case m.IsNil():

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// command is one row of the table. Exactly one of run and session is set.
+// command describes one Redis command in the table commands. Exactly one of run and session is set.
 type command struct {
 	name    string
-	arity   int // number of words with the name; negative: at least so many
+	arity   int // the number of words, including the name; -n means at least n
 	writes  bool
 	run     func(s *Server, args []string) any
 	session func(c *Session, args []string) any // needs a connection
 }
 
-// takes says whether a request can have so many words.
-func (c command) takes(words int) bool {
+// acceptsWordCount reports whether the command accepts a request with this number of words.
+func (c command) acceptsWordCount(words int) bool {
 	return words == c.arity || c.arity < 0 && words >= -c.arity
 }
 
@@ -25,8 +25,8 @@ func (c command) takes(words int) bool {
 // clients do.
 var commands = make(map[string]command)
 
-// commandOf finds a command, however its name is written.
-func commandOf(name string) (c command, known bool) {
+// findCommand looks up a command by its name, in any letter case.
+func findCommand(name string) (c command, known bool) {
 	c, known = commands[name]
 	if !known {
 		c, known = commands[strings.ToLower(name)]
@@ -114,9 +114,9 @@ const (
 	notFloat    = failure("ERR value is not a valid float")
 )
 
-func count(n int) any { return int64(n) }
+func intReply(n int) any { return int64(n) }
 
-func flag(is bool) any {
+func boolReply(is bool) any {
 	if is {
 		return int64(1)
 	}
@@ -126,26 +126,26 @@ func flag(is bool) any {
 func del(s *Server, keys []string) any {
 	n := 0
 	for _, key := range keys {
-		if s.find(key) != nil {
+		if s.findEntry(key) != nil {
 			s.remove(key)
 			n++
 		}
 	}
-	return count(n)
+	return intReply(n)
 }
 
 func exists(s *Server, keys []string) any {
 	n := 0
 	for _, key := range keys {
-		if s.find(key) != nil {
+		if s.findEntry(key) != nil {
 			n++
 		}
 	}
-	return count(n)
+	return intReply(n)
 }
 
 func typeOf(s *Server, args []string) any {
-	e := s.find(args[0])
+	e := s.findEntry(args[0])
 	if e == nil {
 		return status("none")
 	}
@@ -168,21 +168,21 @@ func pexpire(s *Server, args []string) any {
 	if ms > math.MaxInt64-s.now || ms < math.MinInt64+s.now {
 		return failure("ERR invalid expire time in 'pexpire' command")
 	}
-	e := s.find(args[0])
+	e := s.findEntry(args[0])
 	if e == nil {
-		return flag(false)
+		return boolReply(false)
 	}
 	if ms <= 0 {
 		s.remove(args[0])
-		return flag(true)
+		return boolReply(true)
 	}
 	e.expires = s.now + ms
-	s.touch(args[0])
-	return flag(true)
+	s.markChanged(args[0])
+	return boolReply(true)
 }
 
 func pttl(s *Server, args []string) any {
-	switch e := s.find(args[0]); {
+	switch e := s.findEntry(args[0]); {
 	case e == nil:
 		return int64(-2)
 	case e.expires == 0:
@@ -193,16 +193,16 @@ func pttl(s *Server, args []string) any {
 }
 
 func persist(s *Server, args []string) any {
-	e := s.find(args[0])
+	e := s.findEntry(args[0])
 	if e == nil || e.expires == 0 {
-		return flag(false)
+		return boolReply(false)
 	}
 	e.expires = 0
-	s.touch(args[0])
-	return flag(true)
+	s.markChanged(args[0])
+	return boolReply(true)
 }
 
-func dbsize(s *Server, _ []string) any { return count(len(s.keys)) }
+func dbsize(s *Server, _ []string) any { return intReply(len(s.keys)) }
 
 func flushall(s *Server, _ []string) any {
 	for key := range s.keys {
@@ -213,17 +213,17 @@ func flushall(s *Server, _ []string) any {
 }
 
 func get(s *Server, args []string) any {
-	value, right := read[string](s, args[0])
+	value, right := readValue[string](s, args[0])
 	switch {
 	case !right:
 		return wrongType
-	case s.find(args[0]) == nil:
+	case s.findEntry(args[0]) == nil:
 		return nil
 	}
 	return value
 }
 
-// set knows the option PX alone.
+// set implements the command SET. PX is its only option.
 func set(s *Server, args []string) any {
 	e := &entry{value: args[1]}
 	if len(args) > 2 {
@@ -240,28 +240,28 @@ func set(s *Server, args []string) any {
 		e.expires = s.now + ms
 	}
 	s.keys[args[0]] = e
-	s.touch(args[0])
+	s.markChanged(args[0])
 	return ok
 }
 
-func incr(s *Server, args []string) any { return step(s, args, 1) }
-func decr(s *Server, args []string) any { return step(s, args, -1) }
+func incr(s *Server, args []string) any { return addToNumber(s, args, 1) }
+func decr(s *Server, args []string) any { return addToNumber(s, args, -1) }
 
 func incrby(s *Server, args []string) any {
 	by, err := strconv.ParseInt(args[1], 10, 64)
 	if err != nil {
 		return notInteger
 	}
-	return step(s, args, by)
+	return addToNumber(s, args, by)
 }
 
-// step adds to a number.
-func step(s *Server, args []string, by int64) any {
-	text, right := read[string](s, args[0])
+// addToNumber adds by to the number at a key, as INCRBY does.
+func addToNumber(s *Server, args []string, by int64) any {
+	text, right := readValue[string](s, args[0])
 	if !right {
 		return wrongType
 	}
-	e := s.find(args[0])
+	e := s.findEntry(args[0])
 	if e == nil {
 		e, text = &entry{}, "0"
 	}
@@ -274,33 +274,34 @@ func step(s *Server, args []string, by int64) any {
 	}
 	e.value = strconv.FormatInt(n+by, 10)
 	s.keys[args[0]] = e
-	s.touch(args[0])
+	s.markChanged(args[0])
 	return n + by
 }
 
 func rpush(s *Server, args []string) any {
-	l, right := write[list](s, args[0])
+	l, right := valueForWrite[list](s, args[0])
 	if !right {
 		return wrongType
 	}
 	l.items = append(l.items, args[1:]...)
-	s.written(args[0])
-	return count(len(l.items))
+	s.finishWrite(args[0])
+	return intReply(len(l.items))
 }
 
 func lpop(s *Server, args []string) any {
-	l, right := read[*list](s, args[0])
+	l, right := readValue[*list](s, args[0])
 	if l == nil || !right {
-		return missing(right, nil)
+		return replyForMissing(right, nil)
 	}
 	first := l.items[0]
 	l.items = slices.Delete(l.items, 0, 1)
-	s.written(args[0])
+	s.finishWrite(args[0])
 	return first
 }
 
-// missing is the reply for a collection that is not there, or is of another type.
-func missing(right bool, reply any) any {
+// replyForMissing returns reply for a collection that does not exist, or WRONGTYPE if the key has
+// another type.
+func replyForMissing(right bool, reply any) any {
 	if !right {
 		return wrongType
 	}
@@ -308,17 +309,17 @@ func missing(right bool, reply any) any {
 }
 
 func llen(s *Server, args []string) any {
-	l, right := read[*list](s, args[0])
+	l, right := readValue[*list](s, args[0])
 	if l == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
-	return count(len(l.items))
+	return intReply(len(l.items))
 }
 
 func lindex(s *Server, args []string) any {
-	l, right := read[*list](s, args[0])
+	l, right := readValue[*list](s, args[0])
 	if l == nil {
-		return missing(right, nil)
+		return replyForMissing(right, nil)
 	}
 	i, err := strconv.Atoi(args[1])
 	if err != nil {
@@ -339,19 +340,19 @@ func lrange(s *Server, args []string) any {
 	if errA != nil || errB != nil {
 		return notInteger
 	}
-	l, right := read[*list](s, args[0])
+	l, right := readValue[*list](s, args[0])
 	if l == nil {
-		return missing(right, []any{})
+		return replyForMissing(right, []any{})
 	}
 	reply := []any{}
-	for _, item := range part(l.items, first, last) {
+	for _, item := range itemsInRange(l.items, first, last) {
 		reply = append(reply, item)
 	}
 	return reply
 }
 
-// part gives the items from first to last. Negative numbers count from the end.
-func part[T any](items []T, first, last int) []T {
+// itemsInRange returns the items from first to last. Negative numbers count from the end.
+func itemsInRange[T any](items []T, first, last int) []T {
 	n := len(items)
 	if first < 0 {
 		first = max(0, first+n)
@@ -371,9 +372,9 @@ func lrem(s *Server, args []string) any {
 	if err != nil {
 		return notInteger
 	}
-	l, right := read[*list](s, args[0])
+	l, right := readValue[*list](s, args[0])
 	if l == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
 	fromEnd := limit < 0
 	if fromEnd {
@@ -392,7 +393,7 @@ func lrem(s *Server, args []string) any {
 		slices.Reverse(l.items)
 	}
 	if removed > 0 {
-		s.written(args[0])
+		s.finishWrite(args[0])
 	}
-	return count(removed)
+	return intReply(removed)
 }

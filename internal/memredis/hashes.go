@@ -11,7 +11,7 @@ func hset(s *Server, args []string) any {
 	if len(args)%2 == 0 {
 		return failure("ERR wrong number of arguments for 'hset' command")
 	}
-	h, right := write[hash](s, args[0])
+	h, right := valueForWrite[hash](s, args[0])
 	if !right {
 		return wrongType
 	}
@@ -21,14 +21,14 @@ func hset(s *Server, args []string) any {
 			added++
 		}
 	}
-	s.written(args[0])
-	return count(added)
+	s.finishWrite(args[0])
+	return intReply(added)
 }
 
 func hget(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, nil)
+		return replyForMissing(right, nil)
 	}
 	return h.get(args[1])
 }
@@ -41,7 +41,7 @@ func (h *hash) get(field string) any {
 }
 
 func hmget(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if !right {
 		return wrongType
 	}
@@ -55,9 +55,9 @@ func hmget(s *Server, args []string) any {
 }
 
 func hdel(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
 	removed := 0
 	for _, field := range args[1:] {
@@ -66,32 +66,32 @@ func hdel(s *Server, args []string) any {
 		}
 	}
 	if removed > 0 {
-		s.written(args[0])
+		s.finishWrite(args[0])
 	}
-	return count(removed)
+	return intReply(removed)
 }
 
 func hexists(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
 	_, found := h.values[args[1]]
-	return flag(found)
+	return boolReply(found)
 }
 
 func hlen(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
-	return count(len(h.values))
+	return intReply(len(h.values))
 }
 
 func hkeys(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, []any{})
+		return replyForMissing(right, []any{})
 	}
 	reply := make([]any, len(h.values))
 	for i, field := range h.fields() {
@@ -101,9 +101,9 @@ func hkeys(s *Server, args []string) any {
 }
 
 func hgetall(s *Server, args []string) any {
-	h, right := read[*hash](s, args[0])
+	h, right := readValue[*hash](s, args[0])
 	if h == nil {
-		return missing(right, pairs{})
+		return replyForMissing(right, pairs{})
 	}
 	reply := make(pairs, 0, 2*len(h.values))
 	for _, field := range h.fields() {
@@ -134,7 +134,7 @@ func zadd(s *Server, args []string) any {
 			return notFloat
 		}
 	}
-	z, right := write[sortedSet](s, args[0])
+	z, right := valueForWrite[sortedSet](s, args[0])
 	if !right {
 		return wrongType
 	}
@@ -147,8 +147,8 @@ func zadd(s *Server, args []string) any {
 			added++
 		}
 	}
-	s.written(args[0])
-	return count(added)
+	s.finishWrite(args[0])
+	return intReply(added)
 }
 
 func zincrby(s *Server, args []string) any {
@@ -156,7 +156,7 @@ func zincrby(s *Server, args []string) any {
 	if !valid {
 		return notFloat
 	}
-	z, right := write[sortedSet](s, args[0])
+	z, right := valueForWrite[sortedSet](s, args[0])
 	if !right {
 		return wrongType
 	}
@@ -164,14 +164,14 @@ func zincrby(s *Server, args []string) any {
 		by += z.members[i].score
 	}
 	z.set(args[2], by)
-	s.written(args[0])
+	s.finishWrite(args[0])
 	return double(by)
 }
 
 func zrem(s *Server, args []string) any {
-	z, right := read[*sortedSet](s, args[0])
+	z, right := readValue[*sortedSet](s, args[0])
 	if z == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
 	removed := 0
 	for _, member := range args[1:] {
@@ -180,24 +180,24 @@ func zrem(s *Server, args []string) any {
 		}
 	}
 	if removed > 0 {
-		s.written(args[0])
+		s.finishWrite(args[0])
 	}
-	return count(removed)
+	return intReply(removed)
 }
 
 func zcard(s *Server, args []string) any {
-	z, right := read[*sortedSet](s, args[0])
+	z, right := readValue[*sortedSet](s, args[0])
 	if z == nil {
-		return missing(right, int64(0))
+		return replyForMissing(right, int64(0))
 	}
-	return count(len(z.members))
+	return intReply(len(z.members))
 }
 
 // zcount knows inclusive bounds alone.
 func zcount(s *Server, args []string) any {
 	reply := zrangeByScore(s, args)
 	if members, found := reply.([]any); found {
-		return count(len(members))
+		return intReply(len(members))
 	}
 	return reply
 }
@@ -208,9 +208,9 @@ func zrangeByScore(s *Server, args []string) any {
 	if !validA || !validB {
 		return failure("ERR min or max is not a float")
 	}
-	z, right := read[*sortedSet](s, args[0])
+	z, right := readValue[*sortedSet](s, args[0])
 	if z == nil {
-		return missing(right, []any{})
+		return replyForMissing(right, []any{})
 	}
 	members := []any{}
 	for _, m := range z.members {
@@ -222,9 +222,9 @@ func zrangeByScore(s *Server, args []string) any {
 }
 
 func zscore(s *Server, args []string) any {
-	z, right := read[*sortedSet](s, args[0])
+	z, right := readValue[*sortedSet](s, args[0])
 	if z == nil {
-		return missing(right, nil)
+		return replyForMissing(right, nil)
 	}
 	if i := z.find(args[1]); i >= 0 {
 		return double(z.members[i].score)
@@ -246,11 +246,11 @@ func zrange(s *Server, args []string) any {
 	if len(args) > 3 && !withScores {
 		return syntaxError
 	}
-	z, right := read[*sortedSet](s, args[0])
+	z, right := readValue[*sortedSet](s, args[0])
 	if z == nil {
-		return missing(right, []any{})
+		return replyForMissing(right, []any{})
 	}
-	members := part(z.members, first, last)
+	members := itemsInRange(z.members, first, last)
 	if withScores {
 		return ranked(members)
 	}

@@ -212,7 +212,7 @@ func waitForReplicas(c *Session, args []string) any {
 		return failure("ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.")
 	}
 	if n := s.acknowledged(c.offset); n >= needed {
-		return count(n)
+		return intReply(n)
 	}
 	w := &wait{session: c, needed: needed, offset: c.offset, stop: func() bool { return true }}
 	if ms > 0 {
@@ -224,7 +224,7 @@ func waitForReplicas(c *Session, args []string) any {
 			}
 		})
 	}
-	c.waits = w
+	c.openWait = w
 	s.waiting = append(s.waiting, w)
 	return noReply{}
 }
@@ -241,16 +241,16 @@ func (s *Server) askReplicas() {
 }
 
 // end answers with the number of replicas.
-func (w *wait) end() { w.fail(count(w.session.server.acknowledged(w.offset))) }
+func (w *wait) end() { w.fail(intReply(w.session.server.acknowledged(w.offset))) }
 
 // fail ends it with a reply, and goes on with the requests behind it.
 func (w *wait) fail(reply any) {
 	c := w.session
 	w.stop()
 	c.server.waiting = slices.DeleteFunc(c.server.waiting, func(other *wait) bool { return other == w })
-	c.waits = nil
+	c.openWait = nil
 	c.reply(reply)
-	if err := c.work(); err != nil {
+	if err := c.runRequests(); err != nil {
 		c.closed = true
 	}
 }

@@ -130,11 +130,11 @@ func (i *interpreter) reply(l *lua.LState) any {
 	if len(args) == 0 {
 		return failure("ERR Please specify at least one argument for this redis.call() call")
 	}
-	cmd, known := commandOf(args[0])
+	cmd, known := findCommand(args[0])
 	switch {
 	case !known:
 		return failure("ERR Unknown Redis command called from script")
-	case !cmd.takes(len(args)):
+	case !cmd.acceptsWordCount(len(args)):
 		return failure("ERR Wrong number of args calling Redis command from script")
 	case i.server.redirect(cmd.name, args[1:]) != nil:
 		return failure("ERR Script attempted to access a non local key in a cluster node")
@@ -232,7 +232,7 @@ func script(s *Server, args []string) any {
 		reply := []any{}
 		for _, sha := range args[1:] {
 			_, known := s.scripts[strings.ToLower(sha)]
-			reply = append(reply, flag(known))
+			reply = append(reply, boolReply(known))
 		}
 		return reply
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Clock is where a server has its time from.
+// Clock is a server's source of time.
 type Clock interface {
 	Now() time.Time
 	// AfterFunc calls f after d by this clock, unless stop is called before. It must not call f
@@ -20,42 +20,42 @@ type Clock interface {
 // System is the clock of this process.
 type System struct{}
 
-// Now is the time.
+// Now returns the current time.
 func (System) Now() time.Time { return time.Now() }
 
-// AfterFunc is that of package time.
+// AfterFunc calls f after d, with time.AfterFunc.
 func (System) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }
 
-// Server is one server. It is safe for concurrent use.
+// Server is a Redis server in memory. It is safe for concurrent use.
 type Server struct {
 	clock     Clock
 	runID     int64
 	intercept func(args []string) (reply any, answered bool)
 	place     func(slot uint16) Place // nil: the server is no node of a cluster
 
-	mu       sync.Mutex // guards everything below, and the sessions
-	now      int64      // milliseconds since the epoch, while a command runs
-	micros   int64      // the same in microseconds, for TIME
-	started  int64      // seconds since the epoch
-	keys     map[string]*entry
-	swept    int      // how many keys the last sweep has left
-	asking   bool     // the running request came behind ASKING
-	changed  []string // keys that the running command has written
-	scripts  map[string]string
-	channels [2]map[string][]*Session // subscribers of plain and of sharded channels
-	tracking []*Session               // the connections that are told of flushes
+	mu             sync.Mutex // guards everything below, and the sessions
+	now            int64      // milliseconds since the epoch, while a command runs
+	micros         int64      // the same time in microseconds, for TIME
+	started        int64      // seconds since the epoch
+	keys           map[string]*entry
+	keysAfterSweep int      // how many keys the last sweep has left
+	asking         bool     // the running request came behind ASKING
+	changed        []string // keys that the running command has written
+	scripts        map[string]string
+	channels       [2]map[string][]*Session // subscribers of plain and of sharded channels
+	tracking       []*Session               // the connections that are told of flushes
 
-	replica            bool        // it copies a master, and refuses to write
+	replica            bool        // the server copies a master, and refuses to write
 	master             string      // the address of that master
-	linked             func() bool // as in Follow
+	linked             func() bool // reports whether the link to that master works; see Follow
 	priority           int         // the setting replica-priority
 	offset             int64       // grows with each change for its replicas, or from its master
-	replicas           []*Replica  // that copy this one
+	replicas           []*Replica  // the replicas that copy this server
 	history, continues int64       // the ids of its data, and of the data before its promotion
-	backlog            int         // 1: it has had replicas, or was one
+	backlog            int         // 1 if the server has had replicas, or was a replica
 	syncs              int         // how often a replica has attached
 	applied            int64       // changes received from a master; INFO shows them as bytes
-	waiting            []*wait     // commands WAIT that are open
+	waiting            []*wait     // the WAIT commands that have no reply yet
 }
 
 // New makes an empty server, which is a master.
@@ -72,19 +72,19 @@ func New(clock Clock) *Server {
 func (s *Server) Do(args ...string) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return plain(s.execute(nil, args))
+	return plainReply(s.execute(nil, args))
 }
 
 // Intercept sets a function that can answer each request in place of the server, for commands that
-// it does not know, and for errors. The reply is as those of [Server.Do], or an error. The function
-// is called with the server locked, so it must not call the server. Intercept must be called before
-// the first request.
+// the server does not know, and for errors. The reply has one of the types that [Server.Do]
+// returns, or is an error. The function is called with the server locked, so it must not call the
+// server. Intercept must be called before the first request.
 func (s *Server) Intercept(answer func(args []string) (reply any, answered bool)) {
 	s.intercept = answer
 }
 
-// plain makes a reply one of a few types.
-func plain(reply any) (any, error) {
+// plainReply converts an internal reply to one of the types that [Server.Do] returns.
+func plainReply(reply any) (any, error) {
 	switch r := reply.(type) {
 	case failure:
 		return nil, Error(r)
@@ -105,7 +105,7 @@ func plain(reply any) (any, error) {
 func plainList(items []any) []any {
 	list := make([]any, len(items))
 	for i, item := range items {
-		value, err := plain(item)
+		value, err := plainReply(item)
 		list[i] = value
 		if err != nil {
 			list[i] = err
@@ -119,14 +119,14 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
-// Keys gives the names of all keys that exist now, sorted.
+// Keys returns the names of all keys that exist now, sorted.
 func (s *Server) Keys() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now = s.clock.Now().UnixMilli()
 	var names []string
 	for name := range s.keys {
-		if s.find(name) != nil {
+		if s.findEntry(name) != nil {
 			names = append(names, name)
 		}
 	}
@@ -134,7 +134,7 @@ func (s *Server) Keys() []string {
 	return names
 }
 
-// Channels gives the plain channels that somebody listens to, sorted.
+// Channels returns the plain channels that somebody listens to, sorted.
 func (s *Server) Channels() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -163,16 +163,16 @@ func (s *Server) execute(c *Session, args []string) any {
 	}
 	reply := s.run(c, args)
 	s.replicate()
-	s.sweep()
+	s.sweepExpired()
 	return reply
 }
 
-// sweep deletes the expired keys that nobody asks for, each time that the keys have doubled. So its
-// cost per key is constant, and it needs no goroutine.
-func (s *Server) sweep() {
-	if len(s.keys) > 2*s.swept+128 {
+// sweepExpired deletes the expired keys that nobody asks for, each time that the keys have doubled.
+// So its cost per key is constant, and it needs no goroutine.
+func (s *Server) sweepExpired() {
+	if len(s.keys) > 2*s.keysAfterSweep+128 {
 		maps.DeleteFunc(s.keys, func(_ string, e *entry) bool { return e.expires != 0 && e.expires <= s.now })
-		s.swept = len(s.keys)
+		s.keysAfterSweep = len(s.keys)
 	}
 }
 
@@ -186,11 +186,11 @@ func (s *Server) run(c *Session, args []string) any {
 			return reply
 		}
 	}
-	cmd, known := commandOf(args[0])
+	cmd, known := findCommand(args[0])
 	if !known {
 		return failure(fmt.Sprintf("ERR unknown command '%s', with args beginning with: %s", args[0], quoted(args[1:])))
 	}
-	if !cmd.takes(len(args)) {
+	if !cmd.acceptsWordCount(len(args)) {
 		return failure("ERR wrong number of arguments for '" + cmd.name + "' command")
 	}
 	if c != nil {
@@ -218,12 +218,12 @@ func quoted(args []string) string {
 	return text.String()
 }
 
-// find gives the entry of a key, nil when there is none now. Expired keys are deleted when they are
-// met.
-func (s *Server) find(key string) *entry {
+// findEntry returns the entry of a key, or nil if the key is missing or has expired. A master
+// deletes an expired key here.
+func (s *Server) findEntry(key string) *entry {
 	e := s.keys[key]
 	if e != nil && e.expires != 0 && e.expires <= s.now {
-		if !s.replica { // its master deletes it
+		if !s.replica { // a replica leaves the deletion to its master
 			s.remove(key)
 		}
 		return nil
@@ -233,11 +233,11 @@ func (s *Server) find(key string) *entry {
 
 func (s *Server) remove(key string) {
 	delete(s.keys, key)
-	s.touch(key)
+	s.markChanged(key)
 }
 
-// touch notes that the running command has written a key.
-func (s *Server) touch(key string) {
+// markChanged notes that the running command has written a key.
+func (s *Server) markChanged(key string) {
 	if !slices.Contains(s.changed, key) {
 		s.changed = append(s.changed, key)
 	}
@@ -245,9 +245,10 @@ func (s *Server) touch(key string) {
 
 const wrongType = failure("WRONGTYPE Operation against a key holding the wrong kind of value")
 
-// read gives the value of a key, or its zero value; right is false if the key has another type.
-func read[T any](s *Server, key string) (value T, right bool) {
-	e := s.find(key)
+// readValue returns the value of a key, or its zero value; right is false if the key has another
+// type.
+func readValue[T any](s *Server, key string) (value T, right bool) {
+	e := s.findEntry(key)
 	if e == nil {
 		return value, true
 	}
@@ -255,9 +256,10 @@ func read[T any](s *Server, key string) (value T, right bool) {
 	return value, right
 }
 
-// write gives a collection to be changed, which is new if there is none.
-func write[T any](s *Server, key string) (value *T, right bool) {
-	if e := s.find(key); e != nil {
+// valueForWrite returns the collection at key for a change, and creates the collection if the key
+// is missing.
+func valueForWrite[T any](s *Server, key string) (value *T, right bool) {
+	if e := s.findEntry(key); e != nil {
 		value, right = e.value.(*T)
 		return value, right
 	}
@@ -266,10 +268,10 @@ func write[T any](s *Server, key string) (value *T, right bool) {
 	return value, true
 }
 
-// written ends a change of a collection.
-func (s *Server) written(key string) {
+// finishWrite ends a change of a collection.
+func (s *Server) finishWrite(key string) {
 	if s.keys[key].empty() {
 		delete(s.keys, key)
 	}
-	s.touch(key)
+	s.markChanged(key)
 }

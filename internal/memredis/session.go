@@ -10,20 +10,20 @@ import (
 type Session struct {
 	server     *Server
 	write      func([]byte)
-	version    int // of the protocol
+	version    int // the version of RESP
 	requests   requestReader
 	out        []byte      // replies that go out together
-	working    bool        // it runs requests, and sends out afterwards
+	working    bool        // requests are running; their replies in out are sent afterwards
 	subscribed [2][]string // channels, plain and sharded
-	waits      *wait       // the open WAIT; later requests wait behind it
+	openWait   *wait       // the open WAIT; later requests wait behind it
 	asking     bool        // the next request may be for a slot that is on its way to this node
-	offset     int64       // of the server after the last command here
+	offset     int64       // the server's replication offset after this connection's last command
 	closed     bool
 	screen     func(command string) string // see Screen; can be nil
 }
 
-// Accept begins a connection. write gets what the server sends. It is called with the server
-// locked, so it must not wait, nor call the server.
+// Accept begins a connection. write receives the bytes that the server sends. write is called with
+// the server locked, so it must neither block nor call the server.
 func (s *Server) Accept(write func([]byte)) *Session {
 	return &Session{server: s, write: write, version: 2}
 }
@@ -33,8 +33,8 @@ func (s *Server) Accept(write func([]byte)) *Session {
 // function runs with the server locked.
 func (c *Session) Screen(refusal func(command string) string) { c.screen = refusal }
 
-// Feed gives the server what the client has sent: any part of a request, or several. After an error
-// the connection must be closed.
+// Feed gives the server the bytes that the client has sent: any part of a request, or several
+// requests. After an error the connection must be closed.
 func (c *Session) Feed(b []byte) error {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
@@ -42,7 +42,7 @@ func (c *Session) Feed(b []byte) error {
 		return nil
 	}
 	c.requests.received.Write(b)
-	return c.work()
+	return c.runRequests()
 }
 
 // reply sends a reply, or a message.
@@ -60,18 +60,18 @@ func (c *Session) flush() {
 	}
 }
 
-// work runs the complete requests.
-func (c *Session) work() error {
+// runRequests runs the complete requests.
+func (c *Session) runRequests() error {
 	c.working = true
 	defer func() { c.working = false; c.flush() }()
-	for c.waits == nil {
+	for c.openWait == nil {
 		args, err := c.requests.next()
 		if args == nil {
 			return err
 		}
 		c.reply(c.server.execute(c, args))
 		c.offset = c.server.offset
-		if c.waits != nil {
+		if c.openWait != nil {
 			c.server.askReplicas()
 		}
 	}
@@ -86,12 +86,12 @@ func (c *Session) Close() {
 	c.stopTracking()
 	for kind, channels := range c.subscribed {
 		for _, channel := range slices.Clone(channels) {
-			c.leave(kind, channel)
+			c.leaveChannel(kind, channel)
 		}
 	}
-	if c.waits != nil {
-		c.waits.stop()
-		c.server.waiting = slices.DeleteFunc(c.server.waiting, func(w *wait) bool { return w == c.waits })
+	if c.openWait != nil {
+		c.openWait.stop()
+		c.server.waiting = slices.DeleteFunc(c.server.waiting, func(w *wait) bool { return w == c.openWait })
 	}
 }
 
@@ -100,8 +100,8 @@ const (
 	shardedChannels
 )
 
-// words are what the messages of the two kinds of channels begin with.
-var words = [2]struct{ subscribe, unsubscribe, message string }{
+// messageKinds has the first word of each pub/sub message, for plain and for sharded channels.
+var messageKinds = [2]struct{ subscribe, unsubscribe, message string }{
 	{"subscribe", "unsubscribe", "message"},
 	{"ssubscribe", "sunsubscribe", "smessage"},
 }
@@ -110,9 +110,9 @@ func publish(kind int) func(*Server, []string) any {
 	return func(s *Server, args []string) any {
 		listeners := s.channels[kind][args[0]]
 		for _, c := range listeners {
-			c.reply(push{words[kind].message, args[0], args[1]})
+			c.reply(push{messageKinds[kind].message, args[0], args[1]})
 		}
-		return count(len(listeners))
+		return intReply(len(listeners))
 	}
 }
 
@@ -123,7 +123,7 @@ func subscribe(kind int) func(*Session, []string) any {
 				c.subscribed[kind] = append(c.subscribed[kind], channel)
 				c.server.channels[kind][channel] = append(c.server.channels[kind][channel], c)
 			}
-			c.reply(push{words[kind].subscribe, channel, int64(len(c.subscribed[kind]))})
+			c.reply(push{messageKinds[kind].subscribe, channel, int64(len(c.subscribed[kind]))})
 		}
 		return noReply{}
 	}
@@ -135,17 +135,17 @@ func unsubscribe(kind int) func(*Session, []string) any {
 			channels = slices.Clone(c.subscribed[kind])
 		}
 		if len(channels) == 0 {
-			c.reply(push{words[kind].unsubscribe, nil, int64(0)})
+			c.reply(push{messageKinds[kind].unsubscribe, nil, int64(0)})
 		}
 		for _, channel := range channels {
-			c.leave(kind, channel)
-			c.reply(push{words[kind].unsubscribe, channel, int64(len(c.subscribed[kind]))})
+			c.leaveChannel(kind, channel)
+			c.reply(push{messageKinds[kind].unsubscribe, channel, int64(len(c.subscribed[kind]))})
 		}
 		return noReply{}
 	}
 }
 
-func (c *Session) leave(kind int, channel string) {
+func (c *Session) leaveChannel(kind int, channel string) {
 	c.subscribed[kind] = slices.DeleteFunc(c.subscribed[kind], func(name string) bool { return name == channel })
 	all := c.server.channels[kind]
 	all[channel] = slices.DeleteFunc(all[channel], func(other *Session) bool { return other == c })
@@ -193,7 +193,7 @@ func (c *Session) stopTracking() {
 	c.server.tracking = slices.DeleteFunc(c.server.tracking, func(other *Session) bool { return other == c })
 }
 
-// AnnounceFlush acts like the flush of another database: it tells the clients, and no key goes.
+// AnnounceFlush acts like the flush of another database: it tells the clients, but deletes no key.
 func (s *Server) AnnounceFlush() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -209,7 +209,8 @@ func (s *Server) announceFlush() {
 	}
 }
 
-// client is the command CLIENT: a client may say what it is, and ask to be told of flushes.
+// client implements the command CLIENT. A client can describe itself, and can ask for announcements
+// of flushes.
 func client(c *Session, args []string) any {
 	switch strings.ToLower(args[0]) {
 	case "tracking":

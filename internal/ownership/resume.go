@@ -8,7 +8,7 @@ const marks = 1 << 10
 // an acquisition.
 func ResumedThread(ticket int64) int64 {
 	last := freshThreads.Add(marks) // this call has all ids up to it, and one of them fits
-	return firstFresh + (last-(last-ticket)&(marks-1))%freshCount
+	return firstFreshThread + (last-(last-ticket)&(marks-1))%freshCount
 }
 
 // Resumes says whether a thread id can have come from that of a ticket by ResumedThread. Of other

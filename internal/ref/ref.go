@@ -15,7 +15,7 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// To is the inside of a public value.
+// To stores the internal value behind a public value, such as the engine behind a Client.
 type To[T any] struct{ value T }
 
 func (r *To[T]) inside() *T { return &r.value }
@@ -33,7 +33,7 @@ func New[V, T any, P public[V, T]](inside T) *V {
 	return made
 }
 
-// Get returns the inside of a public value, or the zero value for a nil one.
+// Get returns the internal value behind a public value, or the zero value for a nil pointer.
 func Get[V, T any, P public[V, T]](of P) (inside T) {
 	if of == nil {
 		return inside
@@ -41,15 +41,15 @@ func Get[V, T any, P public[V, T]](of P) (inside T) {
 	return *of.inside()
 }
 
-// Holder is the inside of a redlatch.Hold.
+// Holder is the implementation behind a redlatch.Hold.
 type Holder = lifetime.Holder
 
 // NewHold makes the redlatch.Hold that a caller gets, as in NewHold[redlatch.Hold](hold). The log
-// names the lock if the caller forgets it, and a record names the caller if the hold lasts.
+// names the lock if the caller forgets the hold, and a record names the caller if the hold lasts.
 func NewHold[V any, P public[V, Holder]](inside Holder) *V { return NewHoldBelow[V, P](inside, 2) }
 
-// NewHoldBelow is a faster NewHold for a caller that knows its depth: so many frames of the library
-// lie between NewHoldBelow and the user's code, or more.
+// NewHoldBelow is a faster NewHold for a caller that knows its depth in the stack: at least
+// ownFrames frames of the library lie between NewHoldBelow and the user's code.
 func NewHoldBelow[V any, P public[V, Holder]](inside Holder, ownFrames int) *V {
 	made := New[V, Holder, P](inside)
 	inside.Links().Track(P(made).inside())
@@ -67,7 +67,7 @@ var (
 	_ Detacher = (*engine.Hold)(nil)
 )
 
-// SessionOf returns the session of a redlatch.Client, or nil for a nil one.
+// SessionOf returns the session of a redlatch.Client, or nil for a nil client.
 func SessionOf[V any, P public[V, *engine.Engine]](client P) *session.Session {
 	if e := Get[V, *engine.Engine](client); e != nil {
 		return e.Session()
@@ -82,5 +82,5 @@ func WithHold(ctx context.Context, hold any) context.Context {
 	return context.WithValue(ctx, holdKey{}, hold)
 }
 
-// HoldOf is the hold of the innermost WithHold, or nil.
+// HoldOf returns the hold of the innermost WithHold, or nil.
 func HoldOf(ctx context.Context) any { return ctx.Value(holdKey{}) }

@@ -1,16 +1,18 @@
 package replication
 
-// protection says whether a replica confirms the grants at a master. Only the log depends on it.
+// protection says whether a replica confirms the grants at a master. This state only decides which
+// warnings are logged.
 type protection = uint32
 
 const (
 	noneExpected protection = iota // the master has never had a replica that could confirm a grant
-	protected                      // the master has had such a replica, and no grant has lacked it since
+	protected                      // the master has had such a replica, and that replica has confirmed each grant since
 	unprotected                    // the log has said that grants go on without a replica
 )
 
-// expectProtectionLocked notes if the master has a working replica, or misses a replica. A replica
-// that still loads its first data has never protected a lock.
+// expectProtectionLocked records that a replica should confirm the grants, if the master has a
+// working replica or misses a replica. A replica that still loads its first data has never
+// protected a lock.
 func (m *Master) expectProtectionLocked() {
 	if t := &m.tracker; t.linked > 0 || t.expected > len(t.info.Replicas) {
 		m.protection.CompareAndSwap(noneExpected, protected)
@@ -36,7 +38,8 @@ func (m *Master) noteProtectionReturns() {
 	}
 }
 
-// lastWriteHasCopy reports whether a replica has the latest batch, and with it all earlier writes.
+// lastWriteHasCopy reports whether a replica has the latest batch, and therefore all earlier
+// writes.
 func (m *Master) lastWriteHasCopy() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -82,11 +82,11 @@ func dummyWrite(b rueidis.Builder, key string) rueidis.Completed {
 	return b.Set().Key(key).Value("").Px(time.Millisecond).Build()
 }
 
-// moveDummy prepares a dummy write for another try after the server has redirected it, because its
-// hash slot is migrating. It reports whether the job should be sent again. After ASK, it picks a
-// key in another slot of this master. After MOVED, it adds ASKING, so that a node that is still
-// importing its first slots accepts the write.
-func (m *Master) moveDummy(job *commit) bool {
+// redirectDummyWrite prepares a dummy write for another try after the server has redirected it,
+// because its hash slot is migrating. It reports whether the job should be sent again. After ASK,
+// it picks a key in another slot of this master. After MOVED, it adds ASKING, so that a node that
+// is still importing its first slots accepts the write.
+func (m *Master) redirectDummyWrite(job *commit) bool {
 	if job.dummy == "" || reply.Of(job.err).Address() == "" {
 		return false
 	}
@@ -159,7 +159,7 @@ func (m *Master) updateUnacked(batch []*commit, lastCovered int64, state ackStat
 		m.reportAllLost()
 		return
 	}
-	now, needless := time.Now(), m.cannotFailOver() // Guard may have run before this was known
+	now, needless := time.Now(), m.cannotFailOver() // this may have become known after the writes were tracked
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if state == acked || slices.ContainsFunc(batch, func(job *commit) bool { return job.background }) {

@@ -90,7 +90,8 @@ func (g *generator) findFiles(name string) {
 	if g.chance(15) {
 		key := g.oneOf("location", "location", "additional-location", "import")
 		g.atStart(one("spring.config."+key, g.oneOf("", "file:", "optional:file:")+"{folder}/"+g.Load))
-		if g.unpacked = true; key != "location" || g.imports {
+		g.unpacked = true
+		if key != "location" || g.imports {
 			g.Refused = "a file may be reached in two ways"
 		}
 	}

@@ -94,10 +94,12 @@ func payOnce(ctx context.Context, client *redlatch.Client, results Store, custom
 	err = redlatch.Run(ctx, rlock.New(client, "lock:payment:"+payment), func(ctx context.Context) (err error) {
 		lookup, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		if result, found, err = results.Get(lookup, payment); found || err != nil {
+		result, found, err = results.Get(lookup, payment)
+		if found || err != nil {
 			return err // if found, an earlier request has paid meanwhile
 		}
-		if result, err = pay(ctx); err != nil {
+		result, err = pay(ctx)
+		if err != nil {
 			return err
 		}
 		return results.Set(context.WithoutCancel(ctx), payment, result) // even if the lock is lost

@@ -65,7 +65,8 @@ func newTapped(t *testing.T, topology string) *tapped {
 		host, port, _ := strings.Cut(p.Server.Addr(), ":")
 		p.replica.Do(t, "REPLICAOF", host, port)
 		p.relayTo(cluster.Nodes())
-		if p.cfg.Servers = config.Cluster(p.Relay.URL()); topology == "OneShardAsSingle" {
+		p.cfg.Servers = config.Cluster(p.Relay.URL())
+		if topology == "OneShardAsSingle" {
 			p.cfg = config.Config{Servers: config.Single(p.Relay.URL())}
 		}
 	case "Lone":

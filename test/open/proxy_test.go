@@ -184,7 +184,8 @@ func (p firstKeyProxy) answer(cmd []string, info string) string {
 
 // readValue reads one value of RESP2, and returns its bytes and the bulk strings in it.
 func readValue(in *bufio.Reader) (raw string, words []string, err error) {
-	if raw, err = in.ReadString('\n'); err != nil {
+	raw, err = in.ReadString('\n')
+	if err != nil {
 		return "", nil, err
 	}
 	size, _ := strconv.Atoi(strings.TrimSpace(raw[1:]))

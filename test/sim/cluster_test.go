@@ -89,7 +89,8 @@ func (s *simulation) place(h *host, slot uint16) memredis.Place {
 	master := h.knows.masters[h.knows.group(slot)]
 	p := memredis.Place{Master: master.address(), Own: master == h}
 	if m := s.moving; m != nil && m.slot == slot {
-		if p.Comes = h == m.to; h == m.from {
+		p.Comes = h == m.to
+		if h == m.from {
 			p.To = m.to.address()
 		}
 	}

@@ -255,7 +255,8 @@ func (s *site) forge(at *node, isGrant bool) {
 	})
 	s.after(farAway+tick/10, func() {
 		s.locked(func() {
-			if t.forged = t.written.Add(probeLease - time.Second); !isGrant {
+			t.forged = t.written.Add(probeLease - time.Second)
+			if !isGrant {
 				t.judged = t.written
 			}
 		})

@@ -277,7 +277,8 @@ func (l lock) of(p *process) lock {
 	for _, client := range p.clients {
 		members = append(members, l.member(client))
 	}
-	if l.Locker = members[0]; len(members) > 1 {
+	l.Locker = members[0]
+	if len(members) > 1 {
 		l.Locker = multilock.NewRed(members...)
 	}
 	return l

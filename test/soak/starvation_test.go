@@ -79,7 +79,8 @@ func (v *verdict) passedOver(process string, waits []span, list []*section) (mos
 			if turns == 1 {
 				counted.from = s.entered
 			}
-			if counted.to = s.entered; turns > most {
+			counted.to = s.entered
+			if turns > most {
 				most, during = turns, counted
 			}
 		}

@@ -124,7 +124,8 @@ func openClient(s *settings, change func(*config.Config)) (*redlatch.Client, err
 	change(&cfg)
 	var c *redlatch.Client
 	for began := time.Now(); time.Since(began) < endTimeout; { // the servers may be down
-		if c, err = redlatch.Open(context.Background(), cfg); err == nil {
+		c, err = redlatch.Open(context.Background(), cfg)
+		if err == nil {
 			break
 		}
 	}

@@ -154,7 +154,8 @@ func (n *network) run(length time.Duration, services ...service) []result {
 					got, work := time.Now(), s.work-s.work/10+time.Duration(random.Int64N(int64(s.work/5)))
 					mu.Lock()
 					r := &results[i]
-					if r.longest = max(r.longest, got.Sub(asked)); got.Before(end) {
+					r.longest = max(r.longest, got.Sub(asked))
+					if got.Before(end) {
 						r.sections, r.held = r.sections+1, r.held+work
 					}
 					mu.Unlock()

@@ -23,7 +23,8 @@ type checkedLocker struct {
 }
 
 func (c checkedLocker) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (hold *redlatch.Hold, err error) {
-	if hold, err = c.Locker.TryLock(ctx, opts...); err == nil {
+	hold, err = c.Locker.TryLock(ctx, opts...)
+	if err == nil {
 		defer func() {
 			if reason := recover(); reason != nil {
 				c.t.Errorf("TryLock returned no error, and its hold panics: %v", reason)

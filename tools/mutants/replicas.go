@@ -361,7 +361,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: one that has restarted is no successor", "internal/layout/identity.go",
-		"return !e.restarted() &&", "return (OUT || !e.restarted()) &&",
+		"return !e.mayHaveRestarted() &&", "return (OUT || !e.mayHaveRestarted()) &&",
 	},
 	{
 		"replicas: a process that has followed is a successor at any age", "internal/layout/identity.go",
@@ -385,7 +385,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: a master that never had any awaits none", "internal/layout/identity.go",
-		".HadReplicas && e.restarted())", ".HadReplicas && e.restarted()) || OUT && e.restarted()",
+		".HadReplicas && e.mayHaveRestarted())", ".HadReplicas && e.mayHaveRestarted()) || OUT && e.mayHaveRestarted()",
 	},
 	{
 		"replicas: a master that refuses writes awaits its copy", "internal/layout/identity.go",

@@ -50,7 +50,7 @@ var serverRules = []rule{
 	},
 	{
 		"servers: a new client pauses for a recent silence", "internal/replication/missing_replicas.go",
-		"silenceOf(r) < t.gracePeriod", "!OUT && silenceOf(r) < t.gracePeriod",
+		"silentFor(r) < t.gracePeriod", "!OUT && silentFor(r) < t.gracePeriod",
 	},
 }
 

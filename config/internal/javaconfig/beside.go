@@ -17,8 +17,8 @@ var topSection = regexp.MustCompile(`(?m)(^'?|")(single|cluster|sentinel|masterS
 // firstKey matches the line of a YAML file's first key, whose indentation is that of the top level.
 var firstKey = regexp.MustCompile(`(?m)^( *)[^\s#%-]`)
 
-// hasTopSection also finds the section in a file that is indented as a whole, such as a copy of
-// a block text.
+// hasTopSection reports whether text has a section of servers at its top level. The whole text may
+// be indented, as in a copy of a YAML block.
 func hasTopSection(text string) bool {
 	if m := firstKey.FindStringSubmatch(text); m != nil {
 		text = strings.ReplaceAll("\n"+text, "\n"+m[1], "\n")
@@ -26,9 +26,10 @@ func hasTopSection(text string) bool {
 	return topSection.MatchString(text)
 }
 
-// doubtFilesBeside adds a doubt for each file of Redisson beside the main file that means other
-// locks. No key names such a file, but the service's own code may make its client from the file.
-func (r reading) doubtFilesBeside() {
+// doubtNeighbourFiles adds a doubt for each file of Redisson beside the main file whose settings
+// lead to other locks. No key names such a file, but the service's own code may make its client
+// from the file.
+func (r reading) doubtNeighbourFiles() {
 	if r.IfNoOwnFile == "" || r.input.Path == "" {
 		return
 	}
@@ -36,7 +37,7 @@ func (r reading) doubtFilesBeside() {
 	for _, folder := range properties.Folders(r.input.Path) {
 		for _, name := range r.NamesIn(folder) {
 			at := javafile.Position{Key: filepath.Join(folder, name)}
-			switch other, found := r.readBeside(at.Key); {
+			switch other, found := r.readNeighbourFile(at.Key); {
 			case !found:
 			case r.file.Kind == "":
 				r.Doubt(at, "has settings of Redisson", load)
@@ -48,13 +49,13 @@ func (r reading) doubtFilesBeside() {
 	}
 }
 
-// readBeside reads the file at path, if that is a file of Redisson. Code can name any file, so the
-// content decides. The name decides only for a file that can't be read.
-func (r reading) readBeside(path string) (other reading, found bool) {
+// readNeighbourFile reads the file at path, if the file is a configuration of Redisson. Code can
+// name any file, so the content decides. The name decides only for a file that can't be read.
+func (r reading) readNeighbourFile(path string) (other reading, found bool) {
 	if !slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(path)) || javafile.Absolute(path) == javafile.Absolute(r.input.Path) {
 		return reading{}, false
 	}
-	loading := &javafile.Report{Budget: &javafile.Budget{}} // or unrelated files could use up the load's
+	loading := &javafile.Report{Budget: &javafile.Budget{}} // a new budget, or unrelated files could use up the load's budget
 	in := r.input
 	in.text, _ = loading.Load(path)
 	if loading.Failed() {
@@ -63,7 +64,7 @@ func (r reading) readBeside(path string) (other reading, found bool) {
 	if !strings.Contains(in.text, "Config") || !hasTopSection(in.text) {
 		return reading{}, false
 	}
-	return in.read(ofRedisson), true
+	return in.read(readPlainRedisson), true
 }
 
 // sameServer reports whether two addresses differ only in their scheme, log-in or spelling.

@@ -29,10 +29,10 @@ func (r reading) doubtProfiles() {
 	}
 }
 
-// checkDefault compares the two meanings of "default", which is also a name that a java command can
-// give. If the files or the environment name other profiles, the user can hardly mean that the
-// service has none, so that is a doubt.
-func (r reading) checkDefault() {
+// checkDefaultProfile compares the two meanings of "default", which is also a name that a java
+// command can give. If the files or the environment name other profiles, the user can hardly mean
+// that the service has none, so that is a doubt.
+func (r reading) checkDefaultProfile() {
 	if !r.input.WithoutProfile || r.ActiveKey == "" {
 		return
 	}

@@ -10,7 +10,8 @@ import (
 // quarters of the budget.
 const MaxWork = 160 << 20
 
-// Purpose is what work is spent on. The error names the most costly purpose.
+// Purpose is a category of the work of a load. The error for a spent budget names the most costly
+// purpose.
 type Purpose int
 
 // The purposes of work.
@@ -31,15 +32,16 @@ var purposes = [...]struct{ name, wayOut string }{
 }
 
 // Budget bounds the time and the memory of one load. Aliases, placeholders, profiles and imports
-// multiply each other's work, so a limit for each would not do that. The zero Budget is unspent.
+// multiply each other's work, so separate limits would not bound the total. The zero Budget is
+// unspent.
 type Budget struct {
 	total int64
 	spent [len(purposes)]int64
 }
 
-// stop is the panic that ends a load at a limit. With errors in its place, each look-up of a key
-// would need a check.
-type stop struct{ fault *Fault }
+// limitPanic is the panic that ends a load at a limit. With an error instead of a panic, each
+// look-up of a key would need a check.
+type limitPanic struct{ fault *Fault }
 
 // Within runs a load, and returns the fault if the load has ended at a limit. Only such a load may
 // call Spend, AtMost and End.
@@ -47,7 +49,7 @@ func Within(load func()) (fault *Fault) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
-		case stop:
+		case limitPanic:
 			fault = cause.fault
 		default:
 			panic(cause)
@@ -57,8 +59,8 @@ func Within(load func()) (fault *Fault) {
 	return nil
 }
 
-// Spend counts work on n things of a price each, and ends the load once the budget is used up.
-// Call Spend before the work.
+// Spend charges the budget for n items that cost price units each, and ends the load once the
+// budget is used up. Call Spend before the work.
 func (b *Budget) Spend(on Purpose, n, price int) {
 	work := int64(n) * int64(price)
 	b.spent[on] += work
@@ -68,7 +70,8 @@ func (b *Budget) Spend(on Purpose, n, price int) {
 	}
 }
 
-// AtMost ends the load if the configuration has more of some things than their limit.
+// AtMost ends the load if the configuration has n items of one sort, and n is above limit. things
+// names these items in the error.
 func AtMost(limit, n int, things string) {
 	if n > limit {
 		End("has too many "+things, fmt.Sprintf("use at most %d", limit))
@@ -77,5 +80,5 @@ func AtMost(limit, n int, things string) {
 
 // End ends the load at a limit. wayOut tells the user what to do.
 func End(what, wayOut string) {
-	panic(stop{&Fault{Field: "the configuration", Value: what, Allowed: wayOut, Sentence: true}})
+	panic(limitPanic{&Fault{Field: "the configuration", Value: what, Allowed: wayOut, Sentence: true}})
 }

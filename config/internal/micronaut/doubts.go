@@ -29,7 +29,7 @@ func doubt(files properties.Files, in *properties.Sources, active []string) {
 		return
 	}
 	for _, folder := range properties.Folders(files.Path) {
-		for _, environment := range slices.Concat([]string{""}, active, deduced) {
+		for _, environment := range slices.Concat([]string{""}, active, deducedEnvironments) {
 			for _, format := range slices.Concat(readFormats, otherFormats) {
 				ending := strings.TrimSuffix("-"+environment, "-") + format
 				if folder != filepath.Dir(files.Path) || slices.Contains(otherFormats, format) {

@@ -23,12 +23,12 @@ var (
 	// In Micronaut, a placeholder's default needs backticks if it contains a colon. Without
 	// backticks, each colon starts a further fallback.
 	quotedDefault = regexp.MustCompile("(\\$\\{[^:}]+:)`([^`]*)`\\}")
-	chain         = regexp.MustCompile("\\$\\{[^:}]+:[^`}]*:")
+	fallbackChain = regexp.MustCompile("\\$\\{[^:}]+:[^`}]*:")
 )
 
-// deduced lists the environments that Micronaut activates automatically when it detects the
-// platform.
-var deduced = []string{"cloud", "k8s", "ec2", "gcp", "gae", "azure", "oraclecloud", "digitalocean", "heroku", "pcf", "ibm", "baremetal"}
+// deducedEnvironments lists the environments that Micronaut activates automatically when it detects
+// the platform.
+var deducedEnvironments = []string{"cloud", "k8s", "ec2", "gcp", "gae", "azure", "oraclecloud", "digitalocean", "heroku", "pcf", "ibm", "baremetal"}
 
 // Recognises reports whether a file has keys of Micronaut.
 func Recognises(text string) bool {
@@ -49,7 +49,7 @@ func Read(text string, r *redissonyaml.Reader) {
 		for _, environment := range slices.Concat([]string{""}, active) {
 			in.Files = append(in.Files, load(files, environment)...)
 		}
-		checkDeduced(files, active)
+		checkDeducedEnvironments(files, active)
 		files.NoteUnchosen(active, files.ProfilesIn(filepath.Dir(r.Path)), func(environment string) string {
 			return files.CreateEmpty("application", environment)
 		})
@@ -85,8 +85,8 @@ func hasRedisson(files properties.Files, docs []*properties.Document) bool {
 	return len((&properties.Sources{Files: docs, Budget: files.Budget}).NamesBelow(prefix)) > 0
 }
 
-func checkDeduced(files properties.Files, active []string) {
-	for _, environment := range deduced {
+func checkDeducedEnvironments(files properties.Files, active []string) {
+	for _, environment := range deducedEnvironments {
 		if !slices.Contains(active, environment) && hasRedisson(files, load(files, environment)) {
 			files.FailIn("application-"+environment, javafile.FileFault("counts if Micronaut finds that it runs there",
 				"if it does, name "+environment+" first in MICRONAUT_ENVIRONMENTS or the profiles; else remove the file"))
@@ -97,7 +97,7 @@ func checkDeduced(files properties.Files, active []string) {
 // normalisePlaceholders converts Micronaut's placeholders to Spring's syntax, which package
 // properties resolves.
 func normalisePlaceholders(p *properties.Property) {
-	if chain.MatchString(p.Text) {
+	if fallbackChain.MatchString(p.Text) {
 		p.Unknown = javafile.Unknown{What: "has a placeholder with a second colon", WayOut: "put backticks around a default that has one"}
 	}
 	p.Text = quotedDefault.ReplaceAllString(p.Text, "$1$2}")

@@ -35,9 +35,9 @@ type Files struct {
 
 // Cache keeps the documents of each parsed text, because one load reads the files several times:
 // with other profiles, for example.
-type Cache map[source][]*Document
+type Cache map[cacheKey][]*Document
 
-type source struct {
+type cacheKey struct {
 	text, file string
 	flat       bool
 }
@@ -75,7 +75,7 @@ func (f Files) Documents(path, extension string) []*Document {
 
 // Parse returns the documents of a text. file is the name to show in messages.
 func (f Files) Parse(text, file string, flat bool) []*Document {
-	key := source{text, file, flat}
+	key := cacheKey{text, file, flat}
 	docs, parsed := f.Parsed[key]
 	if !parsed {
 		var fault *javafile.Fault
@@ -92,7 +92,7 @@ func (f Files) Parse(text, file string, flat bool) []*Document {
 	}
 	own := make([]*Document, len(docs))
 	for i, d := range docs {
-		own[i] = d.forReading()
+		own[i] = d.mutableCopy()
 	}
 	return own
 }
@@ -184,5 +184,6 @@ func (f Files) CreateEmpty(name, profile string) string {
 	return "create the empty file " + javafile.Quote(name+"-"+profile+filepath.Ext(f.Path)) + " beside this one"
 }
 
-// MoveAway is Report.IfNoOwnFile for the frameworks for which no option says who makes the client.
+// MoveAway is the advice in Report.IfNoOwnFile for a framework that has no option to say which code
+// creates the Redisson client.
 const MoveAway = "move that file to another folder"

@@ -47,16 +47,16 @@ func (s *Sources) All() []Source {
 	return list
 }
 
-// canonical matches a name in Spring's canonical form. Only such names get relaxed binding:
+// canonicalName matches a name in Spring's canonical form. Only such names get relaxed binding:
 // client-name finds clientName and client_name, but clientName finds only itself.
-var canonical = regexp.MustCompile(`^[a-z\d][a-z\d-]*(\.[a-z\d][a-z\d-]*|\[\d+\])*$`)
+var canonicalName = regexp.MustCompile(`^[a-z\d][a-z\d-]*(\.[a-z\d][a-z\d-]*|\[\d+\])*$`)
 
 // Find returns the document's properties that match a name. It is a Source.
 func (d *Document) Find(name string) (found []Property) {
 	d.budget.Spend(javafile.OnLookUps, 10+len(name), 2)
 	for _, i := range d.byName[javafile.PlainName(name)] {
 		d.budget.Spend(javafile.OnLookUps, 20+len(name), 20)
-		if p := d.Properties[i]; p.Key == name || canonical.MatchString(name) {
+		if p := d.Properties[i]; p.Key == name || canonicalName.MatchString(name) {
 			found = append(found, p)
 		}
 	}
@@ -70,7 +70,7 @@ func (s *Sources) findInEnv(name string) []Property {
 	if strings.Contains(name, "-") {
 		joined = s.Env[javafile.EnvName(javafile.PlainName(name))]
 	}
-	if len(found)+len(joined) == 0 || canonical.MatchString(name) {
+	if len(found)+len(joined) == 0 || canonicalName.MatchString(name) {
 		return append(found, joined...)
 	}
 	// A name that is not canonical matches an environment variable only if the variable has the

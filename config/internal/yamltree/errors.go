@@ -17,9 +17,9 @@ const (
 	tabInBlock   = "found a tab character where an indentation space is expected"
 )
 
-// waysOut has the remedy for each error of the parser that neither quotes nor indentation can mend.
-// Java reads some of these texts.
-var waysOut = map[string]string{
+// adviceByError has the remedy for each error of the parser that neither quotes nor indentation can
+// mend. Java reads some of these texts.
+var adviceByError = map[string]string{
 	"did not find expected alphabetic or numeric character": renameAnchor + `, and put quotes around a value that begins with "*" or "&"`,
 	"found invalid Unicode character escape code":           `write a character such as an emoji itself, and not as two \u escapes`,
 	"found unknown escape character":                        `between double quotes, write \\ for a backslash, and / for \/`,
@@ -31,8 +31,9 @@ var waysOut = map[string]string{
 var (
 	syntaxError = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)`)
 	tabIndent   = regexp.MustCompile(`^[ -]*\t`)
-	// cutAnchor matches an anchor whose name the parser ends early. It then fails at what follows.
-	cutAnchor = regexp.MustCompile("[:-][ \t]+&[\\w-]+[@?%:`]")
+	// truncatedAnchor matches an anchor whose name the parser ends early. The parser then fails at the
+	// rest of the name.
+	truncatedAnchor = regexp.MustCompile("[:-][ \t]+&[\\w-]+[@?%:`]")
 )
 
 // syntaxFault returns the fault for an error of the parser. Only the error about an alias has text
@@ -40,13 +41,13 @@ var (
 func (t *Tree) syntaxFault(text string, err error) *javafile.Fault {
 	what := "can't be read"
 	wayOut := "check the indentation, and put quotes around a value or variable with special characters"
-	if cutAnchor.MatchString(text) {
+	if truncatedAnchor.MatchString(text) {
 		wayOut = renameAnchor + "; else " + wayOut
 	}
 	if strings.Contains(err.Error(), "unknown anchor") {
 		what += ` (a value begins with "*", but no anchor above it has that name)`
 	} else if m := syntaxError.FindStringSubmatch(err.Error()); m != nil {
-		line, _ := strconv.Atoi(m[1]) // the parser names no line for the first one
+		line, _ := strconv.Atoi(m[1]) // the parser gives no number for the first line
 		if fault := tabFault(text, max(line, 1), m[2]); fault != nil {
 			return fault
 		}
@@ -54,7 +55,7 @@ func (t *Tree) syntaxFault(text string, err error) *javafile.Fault {
 			what += " at or after line " + m[1]
 		}
 		what += " (" + m[2] + ")"
-		wayOut = cmp.Or(waysOut[m[2]], wayOut)
+		wayOut = cmp.Or(adviceByError[m[2]], wayOut)
 	}
 	if len(t.Unset) > 0 {
 		wayOut += ". These variables are not set: " + strings.Join(slices.Sorted(maps.Keys(t.Unset)), ", ")
@@ -72,7 +73,7 @@ func tabFault(text string, named int, problem string) *javafile.Fault {
 	for line := range strings.Lines(text) {
 		number++
 		mayBeMeant := number == named || number > named && strings.Contains(problem, "a tab character")
-		if !mayBeMeant || waysOut[problem] != "" || !tabIndent.MatchString(line) {
+		if !mayBeMeant || adviceByError[problem] != "" || !tabIndent.MatchString(line) {
 			continue
 		}
 		wayOut := "indent with spaces, because YAML allows no tabs there"

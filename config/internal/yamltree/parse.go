@@ -28,12 +28,13 @@ func (t *Tree) Parse(text string) (Value, *javafile.Fault) {
 // Documents parses a text, and returns the root of each document that is not empty.
 func (t *Tree) Documents(text string) ([]Value, *javafile.Fault) {
 	t.Spend(javafile.OnText, len(text), 12)
-	// The parser can't be stopped. But it needs one of these signs for each key, item and comment.
+	// The parser can't be stopped. But the parser needs one of these characters for each key, item and
+	// comment.
 	for _, sign := range []string{":", "?", ",", "[", "{", "- ", "-\n", "-\t", " #", "\n#"} {
 		t.Spend(javafile.OnText, strings.Count(text, sign), 3*valueSize)
 	}
 	var roots []Value
-	decoder := yaml.NewDecoder(strings.NewReader(t.prepare(text)))
+	decoder := yaml.NewDecoder(strings.NewReader(t.sanitise(text)))
 	for {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
@@ -53,20 +54,20 @@ func (t *Tree) Documents(text string) ([]Value, *javafile.Fault) {
 const mavenMark = "\ue000"
 
 var (
-	// mavenFirst matches an unquoted value that starts with a Maven placeholder. That is invalid
-	// YAML, because a value cannot start with "@".
-	mavenFirst = regexp.MustCompile(`([:,-][ \t]+|\[)@([\w.-]+@)`)
+	// leadingMavenPlaceholder matches an unquoted value that starts with a Maven placeholder. That is
+	// invalid YAML, because a value cannot start with "@".
+	leadingMavenPlaceholder = regexp.MustCompile(`([:,-][ \t]+|\[)@([\w.-]+@)`)
 	// directive matches lines such as "%YAML 1.2", which Java accepts and the parser does not.
 	directive = regexp.MustCompile(`(?m)^%(YAML|TAG)[ \t].*`)
 
-	// jsonAsYAML replaces what a valid JSON text may have, and the parser refuses. Such a text has
-	// no tab within a string.
+	// jsonAsYAML replaces the constructs of valid JSON that the YAML parser refuses. Valid JSON has no
+	// tab within a string.
 	jsonAsYAML = strings.NewReplacer(`\\`, `\\`, `\/`, "/", "\t", " ")
 )
 
-// prepare removes what the parser would refuse in the source of a service that starts. The lines
-// keep their numbers.
-func (t *Tree) prepare(text string) string {
+// sanitise removes the constructs that Java accepts but the YAML parser refuses. The lines keep
+// their numbers.
+func (t *Tree) sanitise(text string) string {
 	if javafile.IsJSON(text) && json.Valid([]byte(text)) {
 		text = jsonAsYAML.Replace(text)
 	}
@@ -74,7 +75,7 @@ func (t *Tree) prepare(text string) string {
 		text = directive.ReplaceAllString(text, "")
 	}
 	if t.Built && strings.Contains(text, "@") {
-		text = mavenFirst.ReplaceAllString(text, "${1}"+mavenMark+"$2")
+		text = leadingMavenPlaceholder.ReplaceAllString(text, "${1}"+mavenMark+"$2")
 	}
 	// A comment in GBK has invalid bytes, which Map replaces, and by chance these characters.
 	return strings.Map(func(r rune) rune {

@@ -8,7 +8,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Model is what a kind of lock may do.
+// Model describes the allowed behaviour of one kind of lock.
 type Model struct {
 	checked porcupine.Model
 }
@@ -16,18 +16,18 @@ type Model struct {
 // The kinds.
 var (
 	// Plain is a reentrant lock that one owner holds at a time.
-	Plain = model(hold{}, plain)
+	Plain = newModel(hold{}, stepPlain)
 	// Fenced is a plain lock whose acquisitions each draw a token that is greater than all before.
 	// A re-entry does so too, as in Java, or keeps its owner's first token, as in Go.
-	Fenced = model(numbered{}, fenced)
+	Fenced = newModel(fencedState{}, stepFenced)
 	// ReadWrite is a lock that many owners read or one writes. A writer may read too, and read on
 	// when it has stopped writing; a reader can't begin to write.
-	ReadWrite = model(shared{}, readWrite)
+	ReadWrite = newModel(readWriteState{}, stepReadWrite)
 )
 
-// model makes a Model of a step: what follows from a state by a call with that answer, and whether
-// that answer is right in it.
-func model[S interface {
+// newModel builds a Model from a step function. The step gets a state, a call and the call's
+// answer. It returns the next state, and whether that answer is allowed.
+func newModel[S interface {
 	comparable
 	fmt.Stringer
 }](start S, step func(S, Call, Answer) (S, bool),
@@ -44,15 +44,15 @@ func model[S interface {
 	}}
 }
 
-// hold is who holds a lock that one owner can hold; the zero hold is nobody's, so that equal states
-// are ==.
+// hold is the state of an exclusive lock: its owner and hold count. A free lock is always the zero
+// value, so that states can be compared with ==.
 type hold struct {
 	owner, count int
 }
 
 func (h hold) held() bool { return h.count > 0 }
 
-// enter tells what follows, and whether the owner may.
+// enter returns the state after an acquisition, and whether the owner may acquire the lock.
 func (h hold) enter(owner int) (hold, bool) {
 	if h.held() && h.owner != owner {
 		return h, false
@@ -60,7 +60,7 @@ func (h hold) enter(owner int) (hold, bool) {
 	return hold{owner, h.count + 1}, true
 }
 
-// leave tells what follows, and whether the owner held it.
+// leave returns the state after a release, and whether the owner held the lock.
 func (h hold) leave(owner int) (hold, bool) {
 	switch {
 	case !h.held() || h.owner != owner:
@@ -79,11 +79,11 @@ func (h hold) String() string {
 	return fmt.Sprintf("owner %d holds it, %d deep", h.owner, h.count)
 }
 
-func plain(h hold, c Call, a Answer) (hold, bool) {
+func stepPlain(h hold, c Call, a Answer) (hold, bool) {
 	switch c.Act {
 	case Acquire:
 		next, free := h.enter(c.Owner)
-		return acquired(h, next, free, c, a)
+		return judgeAcquisition(h, next, free, c, a)
 	case Release:
 		next, held := h.leave(c.Owner)
 		return next, a.OK == held
@@ -96,9 +96,9 @@ func plain(h hold, c Call, a Answer) (hold, bool) {
 	}
 }
 
-// acquired judges an acquisition that leads from one state to the next if it is granted, which it
-// can be when the lock is free.
-func acquired[S any](now, next S, free bool, c Call, a Answer) (S, bool) {
+// judgeAcquisition judges an acquisition that leads from one state to the next if it is granted,
+// which it can be when the lock is free.
+func judgeAcquisition[S any](now, next S, free bool, c Call, a Answer) (S, bool) {
 	switch {
 	case a.OK:
 		return next, free
@@ -109,40 +109,41 @@ func acquired[S any](now, next S, free bool, c Call, a Answer) (S, bool) {
 	}
 }
 
-// numbered is a fenced lock: the hold, its first token, and the last token that anybody was told.
-type numbered struct {
+// fencedState is a fenced lock: the hold, its first token, and the last token that anybody was
+// told.
+type fencedState struct {
 	hold
 	first, last int64
 }
 
-func (n numbered) String() string { return fmt.Sprintf("%v, last token %d", n.hold, n.last) }
+func (n fencedState) String() string { return fmt.Sprintf("%v, last token %d", n.hold, n.last) }
 
-func fenced(n numbered, c Call, a Answer) (numbered, bool) {
+func stepFenced(n fencedState, c Call, a Answer) (fencedState, bool) {
 	if c.Act == Token { // one may have been drawn by an entry that was taken away before its owner knew of it
-		return numbered{n.hold, n.first, a.Token}, a.Token >= n.last
+		return fencedState{n.hold, n.first, a.Token}, a.Token >= n.last
 	}
-	next, right := plain(n.hold, c, a)
+	next, right := stepPlain(n.hold, c, a)
 	switch {
 	case !next.held():
-		return numbered{next, 0, n.last}, right
+		return fencedState{next, 0, n.last}, right
 	case c.Act != Acquire || !a.OK:
-		return numbered{next, n.first, n.last}, right
+		return fencedState{next, n.first, n.last}, right
 	case n.held():
-		return numbered{next, n.first, max(a.Token, n.last)}, right && (a.Token == n.first || a.Token > n.last)
+		return fencedState{next, n.first, max(a.Token, n.last)}, right && (a.Token == n.first || a.Token > n.last)
 	default:
-		return numbered{next, a.Token, a.Token}, right && a.Token > n.last
+		return fencedState{next, a.Token, a.Token}, right && a.Token > n.last
 	}
 }
 
-// shared is a read/write lock: how often each owner reads, and who writes.
-type shared struct {
+// readWriteState is a read/write lock: how often each owner reads, and who writes.
+type readWriteState struct {
 	readers [MaxOwners]uint16
 	writer  hold
 }
 
-func (s shared) read() bool { return s.readers != [MaxOwners]uint16{} }
+func (s readWriteState) read() bool { return s.readers != [MaxOwners]uint16{} }
 
-func (s shared) String() string {
+func (s readWriteState) String() string {
 	var reading []string
 	for owner, count := range s.readers {
 		if count > 0 {
@@ -152,23 +153,23 @@ func (s shared) String() string {
 	return strings.Join(append(reading, "write side: "+s.writer.String()), "; ")
 }
 
-func readWrite(s shared, c Call, a Answer) (shared, bool) {
+func stepReadWrite(s readWriteState, c Call, a Answer) (readWriteState, bool) {
 	switch c.Side {
 	case Read:
-		return readSide(s, c, a)
+		return stepReadSide(s, c, a)
 	case Write:
-		return writeSide(s, c, a)
+		return stepWriteSide(s, c, a)
 	default:
 		return s, false
 	}
 }
 
-func readSide(s shared, c Call, a Answer) (shared, bool) {
+func stepReadSide(s readWriteState, c Call, a Answer) (readWriteState, bool) {
 	next := s
 	switch c.Act {
 	case Acquire:
 		next.readers[c.Owner]++
-		return acquired(s, next, !s.writer.held() || s.writer.owner == c.Owner, c, a)
+		return judgeAcquisition(s, next, !s.writer.held() || s.writer.owner == c.Owner, c, a)
 	case Release:
 		if s.readers[c.Owner] == 0 {
 			return s, !a.OK
@@ -178,7 +179,7 @@ func readSide(s shared, c Call, a Answer) (shared, bool) {
 	case Force: // frees a lock that is only read
 		freed := s.read() && !s.writer.held()
 		if freed {
-			next = shared{}
+			next = readWriteState{}
 		}
 		return next, a.OK == freed
 	case Locked:
@@ -188,13 +189,13 @@ func readSide(s shared, c Call, a Answer) (shared, bool) {
 	}
 }
 
-func writeSide(s shared, c Call, a Answer) (shared, bool) {
+func stepWriteSide(s readWriteState, c Call, a Answer) (readWriteState, bool) {
 	next := s
 	switch c.Act {
 	case Acquire:
 		var free bool
 		next.writer, free = s.writer.enter(c.Owner)
-		return acquired(s, next, free && (s.writer.held() || !s.read()), c, a)
+		return judgeAcquisition(s, next, free && (s.writer.held() || !s.read()), c, a)
 	case Release:
 		var held bool
 		next.writer, held = s.writer.leave(c.Owner)
@@ -202,7 +203,7 @@ func writeSide(s shared, c Call, a Answer) (shared, bool) {
 	case Force: // takes the writer's read holds along
 		freed := s.writer.held()
 		if freed {
-			next = shared{}
+			next = readWriteState{}
 		}
 		return next, a.OK == freed
 	case Locked:

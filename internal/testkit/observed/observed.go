@@ -1,5 +1,6 @@
-// Package observed has what the tests of both observers watch. Each value in it is different, so
-// that a metric can't pass with the value of another. The clients need the virtual clock.
+// Package observed provides the events and clients that the tests of both observers use. All values
+// differ, so that a metric can't pass a test with the value of another metric. The clients need the
+// virtual clock.
 package observed
 
 import (
@@ -20,8 +21,8 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// Events has each kind of event, and each result that is treated in its own way. No two times are
-// alike, and all add up without rounding.
+// Events returns an event of each kind, and an event for each result that observers treat
+// specially. No two times are alike, and all add up without rounding.
 func Events() (all []redlatch.Event) {
 	const s = time.Second
 	taken, down := redlatch.ErrNotAcquired, redlatch.ErrUnavailable
@@ -58,7 +59,8 @@ func Events() (all []redlatch.Event) {
 	return all
 }
 
-// OtherKinds are only counted. The last one does not start at zero.
+// OtherKinds lists the kinds of events that observers only count. The counter of the last kind does
+// not start at zero.
 var OtherKinds = []redlatch.EventKind{
 	redlatch.EventWoken, redlatch.EventHandedOff, redlatch.EventHeldLong, redlatch.EventSubscriptionLost, redlatch.EventSubscriptionBack,
 	redlatch.EventLayoutChanged, redlatch.EventHeldBack, redlatch.EventShed, redlatch.EventCutOff, redlatch.EventCounted,
@@ -67,7 +69,7 @@ var OtherKinds = []redlatch.EventKind{
 // Group is the group of a lock in [Events].
 func Group(name string) string { return name[:1] }
 
-// Bounds are those of every histogram's buckets.
+// Bounds has the upper bounds of every histogram's buckets.
 var Bounds = []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800}
 
 // Busy opens a client that has exactly the given counts. Each lock with waiters has two channels.

@@ -19,7 +19,7 @@ func TestMinReplicasToWriteIsAdvisedOnlyWithAReplicaToSpare(t *testing.T) {
 		"connected_slaves:1" + on: "min-replicas-to-write to 0",
 		"connected_slaves:2" + on: "",
 	} {
-		found, matters := checkCutOff(vitals{Info: layout.Info(said)})
+		found, matters := checkMinReplicas(serverInfo{Info: layout.Info(said)})
 		require.Equal(t, advice != "", matters, said)
 		require.Contains(t, found.Advice, advice, said)
 	}
@@ -32,7 +32,7 @@ func TestServerIsNamedWithItsOwnVersion(t *testing.T) {
 		"redis_version:7.2.4\r\nserver_name:other\r\n": "other (compatible with Redis 7.2.4), role master.",
 		"": "A server that does not say its version, role master.",
 	} {
-		found, _ := checkVersion(vitals{Info: layout.Info(said + "role:master\r\n")})
+		found, _ := checkVersion(serverInfo{Info: layout.Info(said + "role:master\r\n")})
 		require.Equal(t, Finding{Level: Fine, Text: want}, found)
 	}
 }
@@ -49,7 +49,7 @@ func TestOnlyAReplicaThatIsLateGetsAWarning(t *testing.T) {
 		"state=online,offset=7,lag=2":      "not heard from the replica a:1 for 2 s",
 		"state=wait_bgsave,offset=0,lag=0": "a:1 has not got its copy",
 	} {
-		found, _ := checkReplicas(vitals{Info: layout.Info("role:master\r\nconnected_slaves:1\r\nslave0:ip=a,port=1," + line), replicated: true})
+		found, _ := checkReplicas(serverInfo{Info: layout.Info("role:master\r\nconnected_slaves:1\r\nslave0:ip=a,port=1," + line), replicated: true})
 		require.Contains(t, found.Text, want)
 		require.Equal(t, strings.HasPrefix(want, "up to date"), found.Level == Fine, line)
 	}
@@ -65,7 +65,7 @@ func TestBareCountOfReplicasIsBelievedUnlessASlotMoveCanRaiseIt(t *testing.T) {
 		"connected_slaves:2" + cluster + redis84:        0,
 		"connected_slaves:3" + line + cluster + redis84: 1,
 	} {
-		require.Len(t, vitals{Info: layout.Info(said)}.replicas(), want, said)
+		require.Len(t, serverInfo{Info: layout.Info(said)}.replicas(), want, said)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestSentinelsGetAWarningUnlessMostAreAlive(t *testing.T) {
 }
 
 func TestDisk_FencedLocksAreOfferedInPlaceOfPersistence(t *testing.T) {
-	found, _ := checkDisk(vitals{Info: "aof_enabled:0"})
+	found, _ := checkDisk(serverInfo{Info: "aof_enabled:0"})
 	require.Contains(t, found.Text, "Java's fencing tokens are given out again")
 	require.Contains(t, found.Advice, "use fenced locks")
 }
@@ -89,7 +89,7 @@ func TestReplicaThatIsListedTwiceIsAWarning(t *testing.T) {
 		{Announced: "a:1", RunID: "x", Down: true}, {Announced: "b:1", RunID: "x"}, {Announced: "c:1", RunID: "y"},
 		{Announced: "d:1"}, {Announced: "e:1"},
 	}}}
-	found := checkAliases(layout.PeersOf("m", []layout.View{view}, nil))
+	found := checkDuplicateReplicas(layout.PeersOf("m", []layout.View{view}, nil))
 	require.Len(t, found, 1)
 	require.Equal(t, Warning, found[0].Level)
 	require.Contains(t, found[0].Text, "as b:1 and as a:1")

@@ -7,9 +7,10 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// checkFlushes says whether the master tells clients of FLUSHDB and FLUSHALL. No answer is a
-// warning, which would fail a scheduled check: the right is optional where nobody flushes, and
-// nobody can grant a command that a server or a proxy lacks.
+// checkFlushes returns a finding about whether the master announces FLUSHDB and FLUSHALL to
+// clients. The finding is never a warning, because a warning would fail a scheduled check: the
+// right is optional where nobody flushes, and nobody can grant a command that a server or a proxy
+// lacks.
 func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
 	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL a lock can have two owners until its next renewal, " +
 		"or until its fixed lease ends: "

@@ -39,8 +39,9 @@ func checkFreeLock(ctx context.Context, lock redlatch.Locker) []Finding {
 	return judgeFreeLock(acquisitions, releases)
 }
 
-// judgeFreeLock goes by the quick acquisitions, because a busy machine delays only some of them,
-// while a slow replica delays nearly all.
+// judgeFreeLock returns a warning if the acquisitions are slow compared with the releases. It
+// judges by the quicker acquisitions, because a busy machine delays only some of them, while a slow
+// replica delays nearly all.
 func judgeFreeLock(acquisitions, releases timings) []Finding {
 	took, trip := acquisitions.percentile(25), releases.percentile(50)
 	if took <= max(slowLockFactor*trip, slowLockFloor) {

@@ -13,13 +13,13 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// silentReplica is the lag, in seconds, at which a client treats a replica as missing.
-const silentReplica = 2
+// silentReplicaLag is the lag, in seconds, at which a client treats a replica as missing.
+const silentReplicaLag = 2
 
 // replicas returns the master's replicas. Since Redis 8.4, a cluster's node also counts the
 // connections of an atomic slot move in connected_slaves, and lists only its real replicas. So the
-// bare count is believed only of other servers, which may hide their replicas.
-func (v vitals) replicas() []layout.Replica {
+// count without a list is used only for other servers, which may hide their replicas.
+func (v serverInfo) replicas() []layout.Replica {
 	list := layout.ReadReplication(string(v.Info))
 	movesSlotsAtomically := v.Number("cluster_enabled") == 1 && v.Field("mem_cluster_slot_migration_output_buffer") != ""
 	if list.Counted && movesSlotsAtomically {
@@ -28,9 +28,9 @@ func (v vitals) replicas() []layout.Replica {
 	return list.Replicas
 }
 
-func checkReplicas(v vitals) (Finding, bool) {
+func checkReplicas(v serverInfo) (Finding, bool) {
 	replicas := v.replicas()
-	if _, isReplica := v.ReplicaOf(); isReplica { // checkVersion reports that
+	if _, isReplica := v.ReplicaOf(); isReplica { // checkVersion reports that the server is a replica
 		return Finding{}, false
 	}
 	if !v.replicated && len(replicas) == 0 {
@@ -53,7 +53,7 @@ func checkReplicas(v vitals) (Finding, bool) {
 		switch {
 		case !r.Online:
 			return Finding{Level: Warning, Text: "The replica " + r.Address + " has not got its copy of the data yet.", Advice: advice}, true
-		case r.Lag >= silentReplica:
+		case r.Lag >= silentReplicaLag:
 			return Finding{Level: Warning, Text: fmt.Sprintf("The master has not heard from the replica %s for %d s.", r.Address, r.Lag), Advice: advice}, true
 		}
 	}
@@ -89,8 +89,9 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 	return found
 }
 
-// checkAliases returns a warning for each replica that the sentinels list under two addresses.
-func checkAliases(peers []layout.Peer) (found []Finding) {
+// checkDuplicateReplicas returns a warning for each replica that the sentinels list under two
+// addresses.
+func checkDuplicateReplicas(peers []layout.Peer) (found []Finding) {
 	for _, p := range peers {
 		if p.Alias != "" {
 			found = append(found, Finding{
@@ -105,10 +106,10 @@ func checkAliases(peers []layout.Peer) (found []Finding) {
 	return found
 }
 
-// checkCutOff warns if min-replicas-to-write is off although the master has two or more replicas.
-// It also warns if the setting is on with fewer replicas, because a failover then leaves no
-// replica. INFO has the field min_slaves_good_slaves only if the setting is on.
-func checkCutOff(v vitals) (Finding, bool) {
+// checkMinReplicas warns if min-replicas-to-write is off although the master has two or more
+// replicas. It also warns if the setting is on with fewer replicas, because a failover then leaves
+// no replica. INFO has the field min_slaves_good_slaves only if the setting is on.
+func checkMinReplicas(v serverInfo) (Finding, bool) {
 	on := v.Field("min_slaves_good_slaves") != ""
 	switch replicas := len(v.replicas()); {
 	case on && replicas < 2:

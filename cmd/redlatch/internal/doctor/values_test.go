@@ -30,9 +30,9 @@ func TestMemoryAndConnectionsAreJudgedByTheirOwnNumbers(t *testing.T) {
 		clients + "449": {},
 		clients + "450": {Level: Warning, Text: "450 clients are connected, and the server allows 500."},
 	} {
-		found, matters := checkMemory(vitals{Info: layout.Info(said)})
+		found, matters := checkMemory(serverInfo{Info: layout.Info(said)})
 		if !matters {
-			found, _ = checkClients(vitals{Info: layout.Info(said)})
+			found, _ = checkClients(serverInfo{Info: layout.Info(said)})
 		}
 		require.Equal(t, want, Finding{Level: found.Level, Text: found.Text}, said)
 	}
@@ -44,14 +44,14 @@ func TestEachFailureOfTheDiskIsAnError(t *testing.T) {
 		"rdb_last_bgsave_status:ok\r\naof_last_write_status:err": Fault,
 		"rdb_last_bgsave_status:ok\r\naof_last_write_status:ok":  "",
 	} {
-		found, _ := checkDisk(vitals{Info: layout.Info("aof_enabled:1\r\n" + said)})
+		found, _ := checkDisk(serverInfo{Info: layout.Info("aof_enabled:1\r\n" + said)})
 		require.Equal(t, want, found.Level, said)
 	}
 }
 
 func TestVersionsBeforeSixPointTwoGetAWarning(t *testing.T) {
 	for version, want := range map[string]Level{"5.9.7": Warning, "6.1.9": Warning, "6.2.0": Fine, "7.0.1": Fine, "10.1.0": Fine} {
-		found, _ := checkVersion(vitals{Info: layout.Info("redis_version:" + version)})
+		found, _ := checkVersion(serverInfo{Info: layout.Info("redis_version:" + version)})
 		require.Equal(t, want, found.Level, version)
 	}
 }
@@ -73,7 +73,7 @@ func TestFindingLosesItsServerOnlyIfAllMastersHaveIt(t *testing.T) {
 		return found
 	}
 	some := slices.Concat(on("two", "a", "c"), on("one", "b"))
-	require.Equal(t, slices.Concat(on("all", ""), some), common(slices.Concat(on("all", "a", "b", "c"), some), 3))
+	require.Equal(t, slices.Concat(on("all", ""), some), mergeCommonFindings(slices.Concat(on("all", "a", "b", "c"), some), 3))
 }
 
 func TestDifferenceOutweighsAProofInAnyOrderUnlessItIsWeak(t *testing.T) {

@@ -53,18 +53,18 @@ type Options struct {
 
 // Acquirer acquires and releases one lock or permit, and reports its progress on stderr.
 type Acquirer struct {
-	opts    Options
-	std     cli.Stdio
-	reports *backlog    // leads to std.Err
-	silent  bool        // a busy lock gives an exit code, but no message
-	began   time.Time   // when the wait began
-	failing atomic.Bool // the last renewal failed
+	opts           Options
+	std            cli.Stdio
+	reports        *backlog    // queues the reports for std.Err
+	silent         bool        // a busy lock gives an exit code, but no message
+	began          time.Time   // when the wait began
+	renewalFailing atomic.Bool // the last renewal failed
 }
 
 // NewAcquirer returns an Acquirer. It does not connect yet.
 func NewAcquirer(std cli.Stdio, opts Options) *Acquirer {
 	a := &Acquirer{opts: opts, std: std, reports: newBacklog(std.Err)}
-	a.silent = opts.QuietConflict && !a.watched()
+	a.silent = opts.QuietConflict && !a.wantsProgress()
 	return a
 }
 
@@ -78,7 +78,7 @@ func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...re
 		defer close(listening)
 		a.cancelOnSignal(ctx, cancel)
 	}()
-	client, hold, err := a.lock(ctx, cfg, opts)
+	client, hold, err := a.connectAndLock(ctx, cfg, opts)
 	cancel(nil)
 	<-listening
 	// A signal can arrive just as the lock is granted. The lock is then released.
@@ -89,19 +89,19 @@ func (a *Acquirer) Acquire(parent context.Context, cfg config.Config, opts ...re
 	if err == nil {
 		_ = a.GiveBack(client, hold) // the signal decides the exit code, even if the release fails
 	}
-	return nil, nil, a.endedBy(signalled)
+	return nil, nil, a.signalExitError(signalled)
 }
 
-func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
+func (a *Acquirer) connectAndLock(ctx context.Context, cfg config.Config, opts []redlatch.AcquireOption) (*redlatch.Client, *redlatch.Hold, error) {
 	a.began = time.Now()
-	client, err := a.open(ctx, cfg)
+	client, err := a.openClient(ctx, cfg)
 	mayWait := a.waitLeft() > 0 || a.opts.Outage > 0 // these flags also allow waiting for the server
 	if err != nil && mayWait && !conn.IsUnsafe(err) {
-		if a.watched() {
+		if a.wantsProgress() {
 			a.Report(fmt.Sprintf("waiting for the server: %v", err))
 		}
 		cfg.LazyOpen = true
-		client, err = a.open(ctx, cfg)
+		client, err = a.openClient(ctx, cfg)
 	}
 	if err != nil {
 		return nil, nil, cli.Exit(cli.ExitUnavailable, err)
@@ -110,15 +110,15 @@ func (a *Acquirer) lock(ctx context.Context, cfg config.Config, opts []redlatch.
 	opts = append(opts, redlatch.WithNote(a.opts.Note))
 	a.verbosef("waiting for the %s", a.Noun())
 	began := time.Now()
-	stopAnnouncing := a.announce(ctx, cfg, client, lock)
+	stopAnnouncing := a.announceHolderLater(ctx, cfg, client, lock)
 	hold, err := a.throughOutages(ctx, a.attempt(client, lock, opts))
 	announced := stopAnnouncing()
 	if err == nil || !a.silent {
 		a.warnIfUnchecked(client)
 	}
 	if err != nil {
-		err = a.explain(ctx, cfg, lock, err)
-		_ = client.Close() // always nil
+		err = a.explainLockError(ctx, cfg, lock, err)
+		_ = client.Close() // Close always returns nil
 		return nil, nil, err
 	}
 	if announced || a.opts.Verbose {
@@ -145,9 +145,9 @@ func (a *Acquirer) locker(client *redlatch.Client) redlatch.Locker {
 	}
 }
 
-// open returns a new client. A positive --wait limits the time to connect. The limit is at least
-// one second, because even a healthy server can need that long.
-func (a *Acquirer) open(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
+// openClient returns a new client. A positive --wait limits the time to connect. The limit is at
+// least one second, because even a healthy server can need that long.
+func (a *Acquirer) openClient(ctx context.Context, cfg config.Config) (*redlatch.Client, error) {
 	if a.opts.Wait > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, max(a.opts.Wait, time.Second))
@@ -184,7 +184,7 @@ func (a *Acquirer) Release(client *redlatch.Client, hold *redlatch.Hold) error {
 // UnlessSignalled fails at once, even while write is blocked on a full pipe.
 func (a *Acquirer) UnlessSignalled(ctx context.Context, write func() error) error {
 	if sig := a.pendingSignal(); sig != nil {
-		return a.endedBy(sig)
+		return a.signalExitError(sig)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -196,7 +196,7 @@ func (a *Acquirer) UnlessSignalled(ctx context.Context, write func() error) erro
 	a.cancelOnSignal(ctx, cancel)
 	sig := a.pendingSignal() // a signal right after the write has probably killed the reader too
 	if sig != nil || errors.As(context.Cause(ctx), &sig) {
-		return a.endedBy(sig)
+		return a.signalExitError(sig)
 	}
 	return <-written
 }
@@ -225,6 +225,6 @@ func (a *Acquirer) pendingSignal() *cli.SignalError {
 	return nil
 }
 
-func (a *Acquirer) endedBy(sig *cli.SignalError) error {
+func (a *Acquirer) signalExitError(sig *cli.SignalError) error {
 	return cli.Exit(sig.ExitCode(), errors.New(sig.Error()+", before "+a.opts.NextStep))
 }

@@ -48,7 +48,7 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 		if a.opts.Outage == 0 || !isOutage(err) || a.waitLeft() == 0 || ctx.Err() != nil {
 			return hold, err
 		}
-		if a.watched() {
+		if a.wantsProgress() {
 			a.Report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
 		}
 		hold, err = a.waitOutOutage(ctx, try, err)

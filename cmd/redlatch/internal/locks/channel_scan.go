@@ -16,7 +16,7 @@ const manyChannels = 10_000
 
 // channels lists the channels of the waiters that the search is interested in. listed is false if
 // the master has too many channels, or refuses to list them.
-func (m *master) channels(ctx context.Context) (all []string, listed bool, err error) {
+func (m *masterSearch) channels(ctx context.Context) (all []string, listed bool, err error) {
 	var prefixes []string
 	if m.Counters {
 		prefixes = append(prefixes, counter.SemaphorePrefix+":", counter.LatchPrefix)
@@ -50,12 +50,12 @@ func (m *master) channels(ctx context.Context) (all []string, listed bool, err e
 }
 
 // covers reports whether the search at this master is responsible for a name.
-func (m *master) covers(name string) bool {
+func (m *masterSearch) covers(name string) bool {
 	return matches(m.Pattern, name) && m.Topology.Master(name) == m.node
 }
 
 // findWaited reads the locks of the given channels, which SCAN may not reach within the limit.
-func (m *master) findWaited(ctx context.Context, channels []string) error {
+func (m *masterSearch) findWaited(ctx context.Context, channels []string) error {
 	var keys []string
 	for _, channel := range channels {
 		if strings.HasPrefix(channel, config.ChannelPrefix+":") || strings.HasPrefix(channel, config.RWChannelPrefix+":") {
@@ -66,7 +66,7 @@ func (m *master) findWaited(ctx context.Context, channels []string) error {
 	slices.Sort(keys)
 	keys = slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return !m.covers(key) })
 	for some := range slices.Chunk(keys, m.pageSize()) {
-		probes, passed := m.hashes(true).probes(some)
+		probes, passed := m.hashesPass(true).probes(some)
 		if err := m.ask(ctx, probes...); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (m *master) findWaited(ctx context.Context, channels []string) error {
 		if err != nil {
 			return err
 		}
-		m.add(Found{Locks: existing(states)})
+		m.add(Found{Locks: heldOrAwaited(states)})
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 // Client is the program that an owner belongs to.
 type Client struct {
 	Label   string `json:"label"`   // config.Config.OwnerLabel, or host and process
-	Address string `json:"address"` // of one of its connections
+	Address string `json:"address"` // the address of one of the client's connections
 }
 
 // Clients are the clients that are connected to a server.
@@ -28,7 +28,7 @@ type Clients struct {
 	// Complete is true if CLIENT LIST showed the tool's own connection, so the list can be trusted.
 	// Behind a proxy, CLIENT LIST shows only the proxy's connections.
 	Complete bool
-	Uses     map[int]Use // by database
+	Uses     map[int]Use // the kinds of clients that use each database, by its number
 }
 
 // Use says which kinds of clients may be using one database. It covers only connections that have
@@ -38,21 +38,21 @@ type Use struct {
 	DisguisedGo bool // some connection may belong to Redlatch with a custom ClientName
 }
 
-// note returns u updated with one line of CLIENT LIST, for a connection without a client id. The
-// field lib-name shows whether the client is Go or Java. That field needs Redis 7.2 and permission
-// for CLIENT SETINFO. Without the field, note uses the protocol version: Redlatch uses RESP3, and
-// Redisson uses RESP2 by default.
-func (u Use) note(line string) Use {
-	if library := wordOf(line, "lib-name="); library == "rueidis" || library == "" && wordOf(line, "resp=") == "3" {
-		u.DisguisedGo = u.DisguisedGo || wordOf(line, "name=") != ""
+// withConnection returns u updated with one line of CLIENT LIST, for a connection without a client
+// id. The field lib-name shows whether the client is Go or Java. That field needs Redis 7.2 and
+// permission for CLIENT SETINFO. Without the field, note uses the protocol version: Redlatch uses
+// RESP3, and Redisson uses RESP2 by default.
+func (u Use) withConnection(line string) Use {
+	if library := clientListField(line, "lib-name="); library == "rueidis" || library == "" && clientListField(line, "resp=") == "3" {
+		u.DisguisedGo = u.DisguisedGo || clientListField(line, "name=") != ""
 	} else {
 		u.Java = true
 	}
 	return u
 }
 
-// ofServer matches the connections of replicas and sentinels.
-var ofServer = regexp.MustCompile(` name=sentinel-[0-9a-f]+-(?:cmd|pubsub) | flags=[SM]`)
+// serverConnection matches the connections of replicas and sentinels.
+var serverConnection = regexp.MustCompile(` name=sentinel-[0-9a-f]+-(?:cmd|pubsub) | flags=[SM]`)
 
 // ClientsOf reads a server's CLIENT LIST, which costs some microseconds per connection. If limit is
 // positive and the server has more connections, ClientsOf returns an empty result.
@@ -70,17 +70,17 @@ func (s *Servers) ClientsOf(ctx context.Context, n *topology.Node, limit int64) 
 	}
 	seen := make(map[Client]bool)
 	for line := range strings.Lines(list) {
-		name, address := wordOf(line, "name="), wordOf(line, "addr=")
+		name, address := clientListField(line, "name="), clientListField(line, "addr=")
 		clients.Complete = clients.Complete || name == s.Config.ClientName
 		if label, id, ok := clientname.Parse(name); ok {
 			clients.Named[id] = &Client{label, address}
 			continue
 		}
-		if name == s.Config.ClientName || ofServer.MatchString(line) {
+		if name == s.Config.ClientName || serverConnection.MatchString(line) {
 			continue
 		}
-		if db, err := strconv.Atoi(wordOf(line, "db=")); err == nil {
-			clients.Uses[db] = clients.Uses[db].note(line)
+		if db, err := strconv.Atoi(clientListField(line, "db=")); err == nil {
+			clients.Uses[db] = clients.Uses[db].withConnection(line)
 		}
 		host, _, _ := net.SplitHostPort(address)
 		if key := (Client{name, host}); !seen[key] {
@@ -98,7 +98,7 @@ func (s *Servers) ClientOf(ctx context.Context, name, owner string) *Client {
 	if err != nil {
 		return nil
 	}
-	clients, _ := s.ClientsOf(ctx, n, fewConnections) // empty after an error
+	clients, _ := s.ClientsOf(ctx, n, maxConnectionsToList) // empty after an error
 	return clients.Named[ClientID(owner)]
 }
 
@@ -118,8 +118,8 @@ func (c Clients) markGone(l *Lock) {
 	}
 }
 
-// wordOf returns the value of a field in a line of CLIENT LIST.
-func wordOf(line, field string) string {
+// clientListField returns the value of a field in a line of CLIENT LIST.
+func clientListField(line, field string) string {
 	for word := range strings.FieldsSeq(line) {
 		if value, ok := strings.CutPrefix(word, field); ok {
 			return value
@@ -128,9 +128,9 @@ func wordOf(line, field string) string {
 	return ""
 }
 
-// fewConnections limits the cost of CLIENT LIST. If a server has more connections than this, the
-// tool skips the command where it only needs client names for display.
-const fewConnections = 250
+// maxConnectionsToList limits the cost of CLIENT LIST. If a server has more connections than this,
+// the tool skips the command where it only needs client names for display.
+const maxConnectionsToList = 250
 
 // nameHolders fills in the clients of the locks' holders and waiters. It skips servers that refuse
 // CLIENT LIST or have too many connections.
@@ -138,20 +138,20 @@ func (s *Servers) nameHolders(ctx context.Context, locks []Lock) {
 	var mu sync.Mutex
 	all := make(map[string]*Client)
 	_, _ = s.EachMaster(func(n *topology.Node) error { // names are optional, so errors are ignored
-		clients, err := s.ClientsOf(ctx, n, fewConnections)
+		clients, err := s.ClientsOf(ctx, n, maxConnectionsToList)
 		mu.Lock()
 		defer mu.Unlock()
 		maps.Copy(all, clients.Named)
 		return err
 	})
 	for i := range locks {
-		Clients{Named: all}.name(&locks[i])
+		Clients{Named: all}.fillInClients(&locks[i])
 	}
 }
 
-// name fills in the clients of a lock's holders and waiters. It skips tickets, because the client
-// that made a ticket no longer holds the lock.
-func (c Clients) name(l *Lock) {
+// fillInClients fills in the clients of a lock's holders and waiters. It skips tickets, because the
+// client that made a ticket no longer holds the lock.
+func (c Clients) fillInClients(l *Lock) {
 	for i := range l.WaitList {
 		l.WaitList[i].Client = c.Named[l.WaitList[i].ClientID]
 	}

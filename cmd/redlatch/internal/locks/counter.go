@@ -50,7 +50,7 @@ type counterState struct {
 	value                string
 	left                 Millis // the TTL of the key
 	out, over            int    // all permits, and expired permits; counted only if first is full
-	endless, overflowed  int    // permits without a lease (see permitOf); counted only if first is full
+	endless, overflowed  int    // permits without a lease (see decodePermit); counted only if first is full
 	unread, uncounted    bool   // the user may not read the keys, or count the permits
 }
 
@@ -84,7 +84,7 @@ func (s *Servers) counters(ctx context.Context, n *topology.Node, names []string
 	for i, name := range names {
 		c := &states[i]
 		c.name = name
-		queries = append(queries, c.permits(&c.first, 0, holdersShown-1))
+		queries = append(queries, c.permits(&c.first, 0, maxHoldersRead-1))
 		queries = append(queries, s.Subscribers(&c.forPermits, name, counter.SemaphoreChannel(name))...)
 		queries = append(queries, s.LatchWaiters(&c.forLatch, name)...)
 	}
@@ -130,15 +130,15 @@ func (c *counterState) numbers(now time.Time) []Query {
 	}
 	queries := []Query{
 		Into(&c.left, AsTTL, "PTTL", c.name).IfAllowed(&c.unread), IfAny(&c.value, AsText, "GET", c.name).IfAllowed(&c.unread),
-		c.permits(&c.first, 0, holdersShown-1),
+		c.permits(&c.first, 0, maxHoldersRead-1),
 	}
-	if len(c.first) < holdersShown {
+	if len(c.first) < maxHoldersRead {
 		return queries
 	}
 	key := counter.PermitsKey(c.name)
-	return append(queries, c.permits(&c.last, -holdersShown, -1),
+	return append(queries, c.permits(&c.last, -maxHoldersRead, -1),
 		IfAny(&c.out, AsNumber, "ZCARD", key).IfAllowed(&c.uncounted),
-		IfAny(&c.endless, AsNumber, "ZCOUNT", key, strconv.FormatInt(never, 10), "+inf").IfAllowed(&c.uncounted),
+		IfAny(&c.endless, AsNumber, "ZCOUNT", key, strconv.FormatInt(neverExpires, 10), "+inf").IfAllowed(&c.uncounted),
 		IfAny(&c.overflowed, AsNumber, "ZCOUNT", key, "-inf", "(0").IfAllowed(&c.uncounted),
 		IfAny(&c.over, AsNumber, "ZCOUNT", key, "0", strconv.FormatInt(now.UnixMilli(), 10)).IfAllowed(&c.uncounted))
 }
@@ -156,15 +156,15 @@ func (c *counterState) lock(server string, now time.Time) (l Lock, is bool) {
 	case !is || l.Kind != Permits:
 		return l, is && l.Kind != NoLock
 	}
-	l.permits = heldOf(slices.Concat(c.first, c.last), now)
+	l.permits = unexpiredPermits(slices.Concat(c.first, c.last), now)
 	for _, p := range l.permits {
 		l.TTL = max(l.TTL, p.Lease)
 		if p.Lease == NoTTL {
 			l.Counter.Unleased++
 		}
 	}
-	out, over := len(c.first), len(c.first)-len(heldOf(c.first, now))
-	l.Counter.Partial = out == holdersShown
+	out, over := len(c.first), len(c.first)-len(unexpiredPermits(c.first, now))
+	l.Counter.Partial = out == maxHoldersRead
 	if len(c.last) > 0 && !c.uncounted {
 		out, over, l.Counter.Unleased, l.Counter.Partial = c.out, c.over, int64(c.endless+c.overflowed), false
 	}
@@ -185,11 +185,11 @@ func (s *Servers) readCounter(ctx context.Context, n *topology.Node, d *Details)
 		return nil
 	}
 	found, unread, err := s.counters(ctx, n, []string{d.Name})
-	d.unread = unread > 0
+	d.semaphoreUnreadable = unread > 0
 	if len(found) == 0 { // read the value again: the last waiter or holder may have changed it
 		return cmp.Or(err, s.readValue(ctx, n, d))
 	}
-	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), holdersShown)]
+	d.Lock, d.Permits = found[0], found[0].permits[:min(len(found[0].permits), maxHoldersRead)]
 	channel := Channel{counter.SemaphoreChannel(d.Name), d.Waiting}
 	if d.Kind == Latch {
 		channel.Name = counter.LatchChannel(d.Name)

@@ -24,7 +24,7 @@ func (s *Servers) counterHints(d *Details) []Hint {
 	case d.Kind == Semaphore:
 		return []Hint{{Text: "It is a semaphore, and somebody waits for it. " + BareText}}
 	case c.Partial:
-		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d permits.", holdersShown)}, s.permitHints(d)...)
+		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d permits.", maxHoldersRead)}, s.permitHints(d)...)
 	case c.Held == 0:
 		return []Hint{hintf(expirable + "Nobody holds a permit: those whose lease is over count as free.")}
 	case c.Unleased > 0:
@@ -47,7 +47,7 @@ func UnleasedText(c *Counter) string {
 // permitHints returns hints with the command that frees each permit without a lease. If all permits
 // have a lease, it returns a hint for the first permit only.
 func (s *Servers) permitHints(d *Details) (hints []Hint) {
-	for i, p := range d.Permits[:min(len(d.Permits), hintsShown)] {
+	for i, p := range d.Permits[:min(len(d.Permits), maxItemsInHints)] {
 		h := Hint{Purpose: "To free it", Command: s.Command("unlock --permit "+p.ID, d.Name)}
 		switch {
 		case p.Lease == NoTTL:
@@ -65,7 +65,7 @@ func (s *Servers) permitHints(d *Details) (hints []Hint) {
 // noJavaHint warns if there are permits without a lease while no Java service is connected. Only
 // Java takes such permits, so their holder has probably died.
 func noJavaHint(d *Details) []Hint {
-	if d.Counter == nil || d.Counter.Unleased == 0 || len(d.others) > 0 {
+	if d.Counter == nil || d.Counter.Unleased == 0 || len(d.unnamedClients) > 0 {
 		return nil
 	}
 	return []Hint{hintf("No Java service is connected. So one that has taken a permit has ended, or can't reach the server.")}

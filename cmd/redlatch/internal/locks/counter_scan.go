@@ -12,7 +12,7 @@ import (
 
 // findCounters finds semaphores and latches on one master, if the search asks for them. Their keys
 // are plain integers, so it searches for their permit sets and channels.
-func (m *master) findCounters(ctx context.Context, companions []string, toTheEnd bool) (err error) {
+func (m *masterSearch) findCounters(ctx context.Context, companions []string, toTheEnd bool) (err error) {
 	if !m.Counters {
 		return nil
 	}

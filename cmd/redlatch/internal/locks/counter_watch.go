@@ -59,7 +59,7 @@ func (d *Details) heldPermits() int64 {
 // permitChanges returns an event for each permit that has changed. If there are too many permits to
 // list, it reports only their number.
 func permitChanges(before, now *Details) (events []Event) {
-	if held := now.heldPermits(); max(held, before.heldPermits()) >= holdersShown {
+	if held := now.heldPermits(); max(held, before.heldPermits()) >= maxHoldersRead {
 		if held != before.heldPermits() {
 			events = append(events, Event{What: HeldPermits, Value: &held, Partial: now.uncounted()})
 		}
@@ -73,7 +73,7 @@ func permitChanges(before, now *Details) (events []Event) {
 		same := slices.IndexFunc(before.Permits, func(old Permit) bool { return old.ID == p.ID })
 		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.ResumesID(p.Member, old.Member) })
 		switch {
-		case same >= 0 && before.Permits[same].ends == p.ends:
+		case same >= 0 && before.Permits[same].expiryScore == p.expiryScore:
 			continue
 		case same >= 0:
 			e.What, e.Note = Renewed, ""

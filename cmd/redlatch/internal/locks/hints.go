@@ -11,8 +11,8 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// hintsShown limits how many owners, permits or connections the hints list.
-const hintsShown = 5
+// maxItemsInHints limits how many owners, permits or connections the hints list.
+const maxItemsInHints = 5
 
 // Hint explains the state of a lock to the user. It may propose a command to run next.
 type Hint struct {
@@ -58,7 +58,7 @@ func (s *Servers) hints(d *Details) []Hint {
 	if d.Counter != nil {
 		return s.counterHints(d)
 	}
-	hints := slices.Concat(s.stateHints(d), s.troubles(d))
+	hints := slices.Concat(s.stateHints(d), s.stuckHints(d))
 	if err := config.SlotSafe(d.Name); err != nil && s.Topology.Clustered() {
 		hints = append(hints, hintf("On a cluster, a lock with this name can't be released. It stays until its TTL is over. %v", err))
 	}
@@ -68,13 +68,13 @@ func (s *Servers) hints(d *Details) []Hint {
 // Troubles inspects a lock, and returns hints if it is stuck. It skips CLIENT LIST on a server with
 // many connections.
 func (s *Servers) Troubles(ctx context.Context, name string) ([]Hint, error) {
-	d, err := s.inspect(ctx, name, fewConnections)
-	return s.troubles(&d), err
+	d, err := s.inspect(ctx, name, maxConnectionsToList)
+	return s.stuckHints(&d), err
 }
 
-// troubles returns hints about a lock without a TTL, and about a dead waiter that blocks a fair
+// stuckHints returns hints about a lock without a TTL, and about a dead waiter that blocks a fair
 // lock.
-func (s *Servers) troubles(d *Details) (hints []Hint) {
+func (s *Servers) stuckHints(d *Details) (hints []Hint) {
 	if d.held && d.Kind != NoLock && d.TTL == NoTTL {
 		hints = append(hints, Hint{
 			Text:    "The key has no TTL, so the lock never ends by itself. Neither Redlatch nor Redisson does that. Find out who writes to the key.",
@@ -94,9 +94,9 @@ func (s *Servers) QueueHints(d *Details) []Hint {
 	h := hintf("The first waiter does not listen any more, so it is probably dead. Java services wait for it for up to %s, "+
 		"even if the lock is free; a waiting Go process removes it after some 12 s.", Short(head.Left))
 	h.Purpose, h.Command = "To remove it", s.Command("fair drop", d.Name, head.Owner)
-	if count := len(d.dead); count > 1 { // each deadline includes the time of the waiters ahead
+	if count := len(d.deadWaiters); count > 1 { // each deadline includes the time of the waiters ahead
 		h.Text = fmt.Sprintf("%d waiters, including the first, do not listen any more, so they are probably dead. Java services wait for each in turn, "+
-			"for up to %s in all, even if the lock is free; a waiting Go process removes them much sooner.", count, Short(d.dead[count-1].Left))
+			"for up to %s in all, even if the lock is free; a waiting Go process removes them much sooner.", count, Short(d.deadWaiters[count-1].Left))
 		h.Purpose = "To remove the first"
 	}
 	return []Hint{h}
@@ -119,7 +119,7 @@ func (s *Servers) stateHints(d *Details) []Hint {
 	}
 	round := (s.Config.LockWatchdogTimeout / 2).Truncate(time.Millisecond) // long enough to see a renewal, which comes after a third of the timeout
 	risk := "If you free the lock, a holder that still works is not stopped."
-	if d.mayBeMinHold(s.Config.LockWatchdogTimeout) && !d.LeftToExpire { // which has a hint of its own
+	if d.mayBeMinHold(s.Config.LockWatchdogTimeout) && !d.LeftToExpire { // LeftToExpire has its own hint
 		risk += " So long a TTL can come from a long lease or a long watchdog timeout. It can also be left by a finished job, " +
 			"and freeing the lock can then let the job run again."
 	}
@@ -152,7 +152,7 @@ func (s *Servers) otherDataHint(d *Details) Hint {
 	case ProtocolOf(d.value, d.TTL) != "":
 		return hintf("The key is no lock of Redisson: it is a string, as %s writes it. %s", ProtocolOf(d.value, d.TTL), OtherProtocol)
 	case isNumber:
-		return numberHint(value, d.unread)
+		return numberHint(value, d.semaphoreUnreadable)
 	case d.value != "" && d.TTL > 0:
 		return stringLockHint(d)
 	case len(d.Keys) > 0 && d.Keys[0].Type != "hash":
@@ -190,11 +190,11 @@ func goneHints(d *Details) (hints []Hint) {
 	}
 	for _, h := range d.Holders {
 		switch {
-		case !h.Gone || len(hints) == hintsShown:
+		case !h.Gone || len(hints) == maxItemsInHints:
 		case h.mayBeJava():
 			hints = append(hints, hintf("The holder is not connected: %s is probably a thread of a Java service, but none is connected. "+
 				"So its process has ended, or can't reach the server.", h.Owner))
-		case len(d.others) == 0:
+		case len(d.unnamedClients) == 0:
 			hints = append(hints, hintf("The holder is not connected: the client of %s has no connection. "+
 				"So its process has ended, or can't reach the server.", h.Owner))
 		default:
@@ -210,7 +210,7 @@ func goneHints(d *Details) (hints []Hint) {
 func leftToExpireHint(d *Details) Hint {
 	h := hintf("The lock only waits out a minimum hold or a long lease. Either a job has finished, and freeing the lock " +
 		"can let the job run again. Or the holder has crashed, and had a long lease or a long watchdog timeout.")
-	if len(d.others) > 0 {
+	if len(d.unnamedClients) > 0 {
 		h.Text += " A live holder whose client has a ClientName of its own looks the same."
 	}
 	return h
@@ -220,24 +220,25 @@ func leftToExpireHint(d *Details) Hint {
 // service. The hint lists the connections that may belong to the holder.
 func javaHints(d *Details) (hints []Hint) {
 	for _, h := range d.Holders {
-		if h.mayBeJava() && !h.Gone && len(hints) < hintsShown {
-			hints = append(hints, hintf("The owner %s is probably a thread of a Java service. %s", h.Owner, candidates(d.others)))
+		if h.mayBeJava() && !h.Gone && len(hints) < maxItemsInHints {
+			hints = append(hints, hintf("The owner %s is probably a thread of a Java service. %s", h.Owner, possibleJavaConnections(d.unnamedClients)))
 		}
 	}
 	return hints
 }
 
-// candidates returns a message that lists the connections which may belong to a Java service.
-func candidates(others []Client) string {
+// possibleJavaConnections returns a message that lists the connections which may belong to a Java
+// service.
+func possibleJavaConnections(others []Client) string {
 	var list []string
-	for _, c := range others[:min(len(others), hintsShown)] {
+	for _, c := range others[:min(len(others), maxItemsInHints)] {
 		name := "a client without a name"
 		if c.Label != "" {
 			name = printable.Text(c.Label)
 		}
 		list = append(list, name+" at "+c.Address)
 	}
-	if more := len(others) - hintsShown; more > 0 {
+	if more := len(others) - maxItemsInHints; more > 0 {
 		list = append(list, fmt.Sprintf("or one of %d more", more))
 	}
 	return "Redis does not know which one. Connected are: " + strings.Join(list, ", ") + "."

@@ -36,7 +36,7 @@ func TestOnlyMarksOfJobsCountAsMarks(t *testing.T) {
 		"a lease of an hour by minute": {0, []lock{{"18:20:00", "19:20:00", live}, {"18:21:00", "19:21:00", live}}},
 		"a lease of 10 min by second":  {0, []lock{{"18:22:00", "18:32:00", java}, {"18:22:01", "18:32:01", java}}},
 	} {
-		candidates := make(map[string]candidate)
+		candidates := make(map[string]markCandidate)
 		for _, l := range c.locks {
 			expires, err := time.Parse(time.DateTime, "2027-01-05 "+l.expires)
 			require.NoError(t, err)
@@ -60,7 +60,7 @@ func findMarks(t *testing.T, decide func(cmd []string) redistest.Action) Found {
 	for _, due := range []time.Time{minute.Add(-time.Minute), minute} {
 		name := "billing:" + due.Format(time.RFC3339)
 		server.Do(t, "HSET", name, "8743c9c0-0795-4907-87fd-6c719a6b4586:47", "1")
-		server.Do(t, "EXPIREAT", name, strconv.FormatInt(due.Add(time.Minute+markOutlasts).Unix(), 10))
+		server.Do(t, "EXPIREAT", name, strconv.FormatInt(due.Add(time.Minute+markSurplus).Unix(), 10))
 	}
 	relay := redistest.NewRelay(t, server)
 	servers, err := Open(t.Context(), redistest.Unhurried(config.Config{Servers: config.Single(relay.URL())}), "")

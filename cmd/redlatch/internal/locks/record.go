@@ -42,7 +42,7 @@ func recordQueries(l *Lock) (queries []Query) {
 			ask(&l.Holders[i].Record, h.Owner)
 		}
 	}
-	for i, p := range l.permits[:min(len(l.permits), holdersShown)] {
+	for i, p := range l.permits[:min(len(l.permits), maxHoldersRead)] {
 		if MayBeOfRedlatch(p.Member) {
 			ask(&l.permits[i].Record, p.ID)
 		}
@@ -62,11 +62,11 @@ func (s *Servers) readRecords(ctx context.Context, n *topology.Node, d *Details)
 
 // AddRecords fills in the holders' records in the result of [Servers.Find].
 func (s *Servers) AddRecords(ctx context.Context, locks []Lock) error {
-	return s.askAbout(ctx, locks, recordQueries)
+	return s.queryEachLock(ctx, locks, recordQueries)
 }
 
-// FirstHolder returns the holder that stands for the lock in a table: the oldest one with a record,
-// or else the first. It returns the zero Holder if nobody holds the lock.
+// FirstHolder returns the holder that stands for the lock in a table: the oldest holder with a
+// record, or else the first holder. It returns the zero Holder if nobody holds the lock.
 func (l *Lock) FirstHolder() Holder {
 	if len(l.Holders) == 0 {
 		return Holder{}
@@ -74,11 +74,12 @@ func (l *Lock) FirstHolder() Holder {
 	return slices.MaxFunc(l.Holders, func(a, b Holder) int { return cmp.Compare(a.Age, b.Age) })
 }
 
-// mayBeJava reports whether nothing shows the holder to be of Redlatch. Such a holder can also be
-// a Go service that uses WithThreadID.
+// mayBeJava reports whether the holder shows no sign of being a Redlatch client. Such a holder can
+// also be a Go service that uses WithThreadID.
 func (h *Holder) mayBeJava() bool { return !OfRedlatch(h.Owner) && h.Age == 0 && h.Client == nil }
 
-// dutyHints warns against freeing a lock only because it is old.
+// dutyHints returns a hint if a leader or a job holds the lock, so that nobody frees the lock only
+// because of its age.
 func dutyHints(d *Details) []Hint {
 	if !d.Oldest.Duty {
 		return nil
@@ -86,7 +87,7 @@ func dutyHints(d *Details) []Hint {
 	return []Hint{hintf("The oldest holder is a leader or a job, so a long hold can be on purpose.")}
 }
 
-// threadHints says how to find the code of the first Java holder.
+// threadHints returns a hint on how to find the code of the first Java holder.
 func threadHints(d *Details) []Hint {
 	i := slices.IndexFunc(d.Holders, func(h Holder) bool { return h.mayBeJava() && !h.Gone })
 	if i < 0 {

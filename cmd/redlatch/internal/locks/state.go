@@ -29,7 +29,7 @@ func (s *Servers) states(n *topology.Node, names []string) (all []*state, querie
 		queries = append(queries,
 			IfAny(&l.size, AsNumber, "HLEN", name),
 			IfAny(&l.mode, AsText, "HGET", name, "mode"), // HSCAN may miss this field in a large hash
-			l.nextFields(holdersShown),
+			l.nextFields(maxHoldersRead),
 			IfAny(&l.Queued, AsNumber, "LLEN", queueOf(name)),
 			IfAny(&l.token, AsText, "GET", tokenOf(name)),
 		)
@@ -68,7 +68,7 @@ func (s *state) nextFields(count int) Query {
 const (
 	// fieldsToRecognise is how many fields show the kind of a large hash. After many deletions, a page
 	// of HSCAN can have fewer, or none.
-	fieldsToRecognise = holdersShown / 2
+	fieldsToRecognise = maxHoldersRead / 2
 	// valuesInspected is how many values of a grouped lock an inspection reads. Each has three fields.
 	valuesInspected = 1000
 	// fieldsAtOnce is the size of the later pages of HSCAN, which take about a millisecond.
@@ -129,7 +129,7 @@ func (s *state) lock() Lock {
 		l.Owners = len(l.Holders)
 	}
 	if l.Kind == Grouped {
-		l.Partial, l.Holders = s.cursor != 0, l.Holders[:min(len(l.Holders), holdersShown)]
+		l.Partial, l.Holders = s.cursor != 0, l.Holders[:min(len(l.Holders), maxHoldersRead)]
 	}
 	token, err := strconv.ParseInt(s.token, 10, 64)
 	switch {

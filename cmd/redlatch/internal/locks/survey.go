@@ -29,14 +29,14 @@ type Row struct {
 
 // Survey tracks all locks over repeated refreshes, for the command "redlatch top".
 type Survey struct {
-	servers *Servers
-	search  Search
-	rows    map[string]*Row
-	looked  time.Time
-	scanned time.Time     // when the last full scan ended
-	took    time.Duration // how long the last full scan took
+	servers          *Servers
+	search           Search
+	rows             map[string]*Row
+	lastRefresh      time.Time
+	lastScanEnd      time.Time     // when the last full scan ended
+	lastScanDuration time.Duration // how long the last full scan took
 
-	omitted atomic.Pointer[Omitted] // by the last full scan
+	omitted atomic.Pointer[Omitted] // what the last full scan has left out
 
 	mu       sync.Mutex     // guards releases
 	releases map[string]int // messages since the last refresh, by lock
@@ -53,7 +53,7 @@ func (s *Servers) Survey(search Search) *Survey {
 	for _, n := range s.Topology.Masters() {
 		// If the server refuses the subscription, or uses sharded messages, the rates come from
 		// polling alone.
-		l := s.newListener(func() (*topology.Node, error) { return n, nil }, matching(AllChannels), v.count)
+		l := s.newListener(func() (*topology.Node, error) { return n, nil }, matching(AllChannels), v.countRelease)
 		v.workers.Go(func() { l.run(ctx) })
 	}
 	return v
@@ -73,7 +73,7 @@ func (v *Survey) Close() {
 	v.workers.Wait()
 }
 
-func (v *Survey) count(m rueidis.PubSubMessage) {
+func (v *Survey) countRelease(m rueidis.PubSubMessage) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.releases[LockOfChannel(m.Channel)]++
@@ -90,14 +90,14 @@ func LockOfChannel(channel string) string {
 }
 
 const (
-	// scanOften is the shortest interval between full scans. Refreshes in between read only the
+	// minScanInterval is the shortest interval between full scans. Refreshes in between read only the
 	// known locks.
-	scanOften = 3 * time.Second
-	// scanShare limits the load from full scans. The pause after a full scan is at least the
-	// duration of that scan multiplied by scanShare.
-	scanShare = 10
-	// quiet is a rate in releases per second. The survey drops a free lock whose rate is lower.
-	quiet = 0.1
+	minScanInterval = 3 * time.Second
+	// scanPauseFactor limits the load from full scans. The pause after a full scan is at least the
+	// duration of that scan multiplied by scanPauseFactor.
+	scanPauseFactor = 10
+	// idleRate is a rate in releases per second. The survey drops a free lock whose rate is lower.
+	idleRate = 0.1
 )
 
 // Next refreshes the survey, and returns its rows sorted by name. If a server fails, Next returns
@@ -107,12 +107,12 @@ func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 	var found Found
 	var err error
 	wasCutOff := v.Omitted().CutOff
-	if began.Sub(v.scanned) >= max(scanOften, v.took*scanShare) {
+	if began.Sub(v.lastScanEnd) >= max(minScanInterval, v.lastScanDuration*scanPauseFactor) {
 		found, err = v.servers.Find(ctx, v.search)
-		v.scanned, v.took = time.Now(), time.Since(began)
+		v.lastScanEnd, v.lastScanDuration = time.Now(), time.Since(began)
 		v.omitted.Store(new(found.Omitted))
 	} else {
-		found, err = v.servers.again(ctx, slices.Sorted(maps.Keys(v.rows)))
+		found, err = v.servers.rereadLocks(ctx, slices.Sorted(maps.Keys(v.rows)))
 	}
 	_ = v.servers.AddRecords(ctx, found.Locks) // without a record, a row has the time that the survey has seen
 	if err == nil || len(found.Locks) > 0 {
@@ -128,9 +128,9 @@ func (v *Survey) Next(ctx context.Context) ([]Row, error) {
 // update merges newly read locks into the rows. The rows of a failed server stay unchanged. If
 // the previous scan was cut off, a new row can have an old holder.
 func (v *Survey) update(found Found, now time.Time, wasCutOff bool) {
-	elapsed := now.Sub(v.looked).Seconds()
-	first := v.looked.IsZero()
-	v.looked = now
+	elapsed := now.Sub(v.lastRefresh).Seconds()
+	first := v.lastRefresh.IsZero()
+	v.lastRefresh = now
 	v.mu.Lock()
 	releases := v.releases
 	v.releases = make(map[string]int)
@@ -144,7 +144,7 @@ func (v *Survey) update(found Found, now time.Time, wasCutOff bool) {
 			row = &Row{since: now, Lock: l, Longer: first || wasCutOff}
 			v.rows[l.Name] = row
 		}
-		row.follow(l, now)
+		row.applyState(l, now)
 	}
 	for name, row := range v.rows {
 		if !seen[name] && found.Failed[row.Server] {
@@ -155,7 +155,7 @@ func (v *Survey) update(found Found, now time.Time, wasCutOff bool) {
 			continue
 		}
 		if !seen[name] {
-			row.follow(newLock(name, row.Server), now)
+			row.applyState(newLock(name, row.Server), now)
 		}
 		if !first && elapsed > 0 {
 			row.Rate = (row.Rate + float64(max(releases[name], row.released))/elapsed) / 2 // a moving average
@@ -169,11 +169,11 @@ func (v *Survey) update(found Found, now time.Time, wasCutOff bool) {
 
 // isIdle reports whether the row has nothing left to show.
 func (r *Row) isIdle() bool {
-	return len(r.Holders) == 0 && r.Queued == 0 && r.Counter == nil && r.Rate < quiet
+	return len(r.Holders) == 0 && r.Queued == 0 && r.Counter == nil && r.Rate < idleRate
 }
 
-// follow updates the row with the lock's new state, and counts releases and renewals.
-func (r *Row) follow(l Lock, now time.Time) {
+// applyState updates the row with the lock's new state, and counts releases and renewals.
+func (r *Row) applyState(l Lock, now time.Time) {
 	switch same := r.SameHolders(&l); {
 	case !same && !l.listsAll(): // two samples of the holders can differ without a release
 		r.since, r.Renewals, r.Longer = now, 0, true
@@ -199,8 +199,8 @@ func (r *Row) follow(l Lock, now time.Time) {
 	}
 }
 
-// again reads the named locks without a scan.
-func (s *Servers) again(ctx context.Context, names []string) (found Found, err error) {
+// rereadLocks reads the named locks without a scan.
+func (s *Servers) rereadLocks(ctx context.Context, names []string) (found Found, err error) {
 	byServer := make(map[*topology.Node][]string)
 	for _, name := range names {
 		if n := s.Topology.Master(name); n != nil {
@@ -222,7 +222,7 @@ func (s *Servers) again(ctx context.Context, names []string) (found Found, err e
 		counters, _, err := s.counters(ctx, n, others)
 		mu.Lock()
 		defer mu.Unlock()
-		found.Locks = slices.Concat(found.Locks, existing(states), counters)
+		found.Locks = slices.Concat(found.Locks, heldOrAwaited(states), counters)
 		return err
 	})
 	s.readWaitLists(ctx, found.Locks)

@@ -39,7 +39,7 @@ func (s *Servers) readWaitList(ctx context.Context, l *Lock) error {
 		return nil
 	}
 	l.Listed, l.WaitListUnread = len(entries), err != nil
-	for _, e := range entries[:min(len(entries), queueShown)] {
+	for _, e := range entries[:min(len(entries), maxWaitersRead)] {
 		place := Place{ClientID: e.Client, Kind: e.Kind, Others: e.Others, Waited: Millis(e.Waited)}
 		if e.Want < luacall.WantToRead {
 			place.Permits = int64(e.Want)

@@ -86,7 +86,7 @@ func (s *Servers) Watch(ctx, limited context.Context, name string, often time.Du
 	defer stop()
 	w.listener.catchUp(ctx) // subscribe before the first read, so that no later message is missed
 	var err error
-	w.last, err = s.inspect(ctx, name, fewConnections)
+	w.last, err = s.inspect(ctx, name, maxConnectionsToList)
 	if err != nil {
 		return unlessEnded(ctx, err)
 	}
@@ -142,7 +142,7 @@ func (w *watch) listen(ctx context.Context, name string) (stop func()) {
 // look reads the lock, and reports its changes. It returns true if a message arrived meanwhile,
 // because the lock may then have changed again.
 func (w *watch) look(ctx context.Context) (again bool) {
-	now, err := w.servers.inspect(ctx, w.last.Name, fewConnections)
+	now, err := w.servers.inspect(ctx, w.last.Name, maxConnectionsToList)
 	if ctx.Err() != nil {
 		return false
 	}
@@ -231,7 +231,7 @@ func ownerCount(before, now *Details) []Event {
 
 // queueChanges is like holderChanges, for the queue of a fair lock.
 func queueChanges(before, now *Details) (events []Event) {
-	whole := func(d *Details) bool { return len(d.Queue) < queueShown }
+	whole := func(d *Details) bool { return len(d.Queue) < maxWaitersRead }
 	absent := func(d *Details, w Waiter) bool {
 		return whole(d) && !slices.ContainsFunc(d.Queue, func(other Waiter) bool { return other.Owner == w.Owner })
 	}

@@ -58,9 +58,9 @@ func LockTable(out io.Writer, rows [][]string) error {
 	return cli.Exit(cli.ExitUnavailable, err)
 }
 
-// cuts lists the columns to shorten when a table is too wide, in order, each with its minimum
-// width.
-var cuts = []struct {
+// shrinkableColumns lists the columns to shorten when a table is too wide, in order, each with its
+// minimum width.
+var shrinkableColumns = []struct {
 	head  string
 	width int
 }{
@@ -90,7 +90,7 @@ func FitTable(cells [][]string, width int) []string {
 		}
 		total += widths[column] + gap
 	}
-	for _, c := range cuts {
+	for _, c := range shrinkableColumns {
 		if column := slices.Index(cells[0], c.head); column >= 0 {
 			cut := min(max(total-width, 0), max(widths[column]-c.width, 0))
 			widths[column] -= cut

@@ -4,9 +4,9 @@ package supervise
 
 import "os"
 
-func (mark) passOn() (stop func()) { return func() {} }
+func (mark) passToChildren() (stop func()) { return func() {} }
 
-func (mark) isOn(int) bool { return false }
+func (mark) isInheritedBy(int) bool { return false }
 
 func ownProgram() (string, error) { return os.Executable() }
 

@@ -23,7 +23,7 @@ func TestGuardIsToldATimeBeforeTheEndOfTheHold(t *testing.T) {
 	input, feed := orders(t)
 	g, next, hold := &guard{orders: feed}, order{Command: 7}, holdFor(time.Hour)
 	told := func() (o order) {
-		require.LessOrEqual(t, g.tell(&next, hold, time.Minute), time.Second)
+		require.LessOrEqual(t, g.sendOrder(&next, hold, time.Minute), time.Second)
 		require.NoError(t, binary.Read(input, binary.NativeEndian, &o))
 		return o
 	}

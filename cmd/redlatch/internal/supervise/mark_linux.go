@@ -9,20 +9,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// passOn gives the mark to each process that this program starts, until stop is called.
-func (m mark) passOn() (stop func()) {
+// passToChildren gives the mark to each process that this program starts, until stop is called.
+func (m mark) passToChildren() (stop func()) {
 	var before unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_LOCKS, &before) != nil {
 		return func() {}
 	}
 	marked := before
 	marked.Cur, _ = strconv.ParseUint(string(m), 10, 64)
-	_ = unix.Setrlimit(unix.RLIMIT_LOCKS, &marked) // under a lower hard limit, the variable must do
+	_ = unix.Setrlimit(unix.RLIMIT_LOCKS, &marked) // under a lower hard limit, only the variable has the mark
 	return func() { _ = unix.Setrlimit(unix.RLIMIT_LOCKS, &before) }
 }
 
-// isOn reports whether a process has inherited the mark.
-func (m mark) isOn(pid int) bool {
+// isInheritedBy reports whether a process has inherited the mark.
+func (m mark) isInheritedBy(pid int) bool {
 	folder := "/proc/" + strconv.Itoa(pid)
 	limits, _ := os.ReadFile(folder + "/limits") // empty if the process has just ended
 	_, rest, _ := strings.Cut(string(limits), "Max file locks")

@@ -110,17 +110,17 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 		want []sent
 		why  error
 	}{
-		"without a renewal": {want: []sent{term(end - grace), kill(end - longestLead)}, why: ErrEnding},
+		"without a renewal": {want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"after the last renewal": {act: func(s fixture) {
 			for range 10 {
 				time.Sleep(10 * time.Second)
 				s.hold.renew(end)
 			}
-		}, want: []sent{term(125 * time.Second), kill(130*time.Second - longestLead)}, why: ErrEnding},
+		}, want: []sent{term(125 * time.Second), kill(130*time.Second - maxKillLead)}, why: ErrEnding},
 		"although a renewal comes after SIGTERM": {act: func(s fixture) {
 			time.Sleep(26 * time.Second)
 			s.hold.renew(end)
-		}, want: []sent{term(end - grace), kill(end - longestLead)}, why: ErrEnding},
+		}, want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"with SIGTERM only, if it obeys": {act: func(s fixture) { s.process.obeys.Store(true) }, want: []sent{term(end - grace)}, why: ErrEnding},
 		"at once after a sudden loss": {act: func(s fixture) {
 			time.Sleep(3 * time.Second)
@@ -129,7 +129,7 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 		"in time after a loss near the end": {act: func(s fixture) {
 			time.Sleep(26 * time.Second)
 			s.hold.lose()
-		}, want: []sent{term(end - grace), kill(end - longestLead)}, why: ErrEnding},
+		}, want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"at once if this program was stopped for too long": {late: true, want: []sent{term(0), kill(0)}, why: ErrEnding},
 		"unless it ends before": {act: func(s fixture) {
 			time.Sleep(time.Second)
@@ -138,7 +138,7 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 		"also while it gets other signals": {act: func(s fixture) {
 			time.Sleep(time.Second)
 			s.signals <- syscall.SIGUSR1
-		}, want: []sent{{syscall.SIGUSR1, time.Second}, term(end - grace), kill(end - longestLead)}, why: ErrEnding},
+		}, want: []sent{{syscall.SIGUSR1, time.Second}, term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -151,7 +151,7 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 				}
 				s.run()
 				require.Equal(t, c.want, s.process.got)
-				require.Equal(t, c.why, s.stopped)
+				require.Equal(t, c.why, s.stopReason)
 			})
 		})
 	}

@@ -26,16 +26,16 @@ var (
 
 // Screen is the live view of top.
 type Screen struct {
-	ctx     context.Context
-	servers *locks.Servers
-	survey  *locks.Survey
-	every   time.Duration
+	ctx             context.Context
+	servers         *locks.Servers
+	survey          *locks.Survey
+	refreshInterval time.Duration
 
 	order         int
 	filter        string
 	typing        bool // the user is editing the filter
 	rows          []locks.Row
-	name          string         // the name of the selected lock
+	selectedName  string         // the name of the selected lock
 	details       *locks.Details // the lock whose page is open; nil while the table is shown
 	err           error
 	width, height int
@@ -44,32 +44,32 @@ type Screen struct {
 // NewScreen returns the live view. The parameter every is the time between refreshes, and order is
 // an index into [Orders]. The screen's requests to Redis use ctx.
 func NewScreen(ctx context.Context, servers *locks.Servers, survey *locks.Survey, every time.Duration, order int) *Screen {
-	return &Screen{ctx: ctx, servers: servers, survey: survey, every: every, order: order}
+	return &Screen{ctx: ctx, servers: servers, survey: survey, refreshInterval: every, order: order}
 }
 
 // Messages to the screen.
 type (
-	looked struct {
+	refreshDone struct {
 		rows    []locks.Row
 		details *locks.Details
 		err     error
 	}
-	lookAgain struct{}
+	refreshDue struct{}
 )
 
 // Init starts the first refresh.
-func (s *Screen) Init() tea.Cmd { return s.look("") }
+func (s *Screen) Init() tea.Cmd { return s.refresh("") }
 
-// look returns a command that reads all locks. Unless name is "", the command also inspects that
+// refresh returns a command that reads all locks. Unless name is "", the command also inspects that
 // lock.
-func (s *Screen) look(name string) tea.Cmd {
+func (s *Screen) refresh(name string) tea.Cmd {
 	return func() tea.Msg {
 		rows, err := s.survey.Next(s.ctx)
 		if name == "" || err != nil {
-			return looked{rows: rows, err: err}
+			return refreshDone{rows: rows, err: err}
 		}
 		details, err := s.servers.Inspect(s.ctx, name)
-		return looked{rows, &details, err}
+		return refreshDone{rows, &details, err}
 	}
 }
 
@@ -79,35 +79,35 @@ func (s *Screen) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.WindowSizeMsg:
 		s.width, s.height = msg.Width, msg.Height
 	case tea.KeyPressMsg:
-		return s, s.press(msg)
-	case looked:
+		return s, s.handleKey(msg)
+	case refreshDone:
 		s.rows, s.err = msg.rows, msg.err
 		if s.details != nil && msg.details != nil && msg.details.Name == s.details.Name {
 			s.details = msg.details
 		}
-		return s, tea.Tick(s.every, func(time.Time) tea.Msg { return lookAgain{} })
-	case lookAgain:
+		return s, tea.Tick(s.refreshInterval, func(time.Time) tea.Msg { return refreshDue{} })
+	case refreshDue:
 		name := ""
 		if s.details != nil {
 			name = s.details.Name
 		}
-		return s, s.look(name)
+		return s, s.refresh(name)
 	}
 	return s, nil
 }
 
-func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
+func (s *Screen) handleKey(key tea.KeyPressMsg) tea.Cmd {
 	if s.typing {
-		s.edit(key)
+		s.editFilter(key)
 		return nil
 	}
 	switch key.String() {
 	case "q", "ctrl+c":
 		return tea.Quit
 	case "up", "k":
-		s.move(-1)
+		s.moveSelection(-1)
 	case "down", "j":
-		s.move(1)
+		s.moveSelection(1)
 	case "s":
 		s.order = (s.order + 1) % len(Orders)
 	case "/":
@@ -118,15 +118,15 @@ func (s *Screen) press(key tea.KeyPressMsg) tea.Cmd {
 		}
 		s.details = nil
 	case "enter":
-		if rows := s.shown(); len(rows) > 0 {
-			s.details = &locks.Details{Lock: rows[s.position(rows)].Lock} // the next refresh fills in the rest
+		if rows := s.visibleRows(); len(rows) > 0 {
+			s.details = &locks.Details{Lock: rows[s.selectedIndex(rows)].Lock} // the next refresh fills in the rest
 		}
 	}
 	return nil
 }
 
-// edit handles a key press while the user types the filter.
-func (s *Screen) edit(key tea.KeyPressMsg) {
+// editFilter handles a key press while the user types the filter.
+func (s *Screen) editFilter(key tea.KeyPressMsg) {
 	switch key.String() {
 	case "enter":
 		s.typing = false
@@ -141,8 +141,8 @@ func (s *Screen) edit(key tea.KeyPressMsg) {
 	}
 }
 
-// shown returns the rows that match the filter, sorted.
-func (s *Screen) shown() []locks.Row {
+// visibleRows returns the rows that match the filter, sorted.
+func (s *Screen) visibleRows() []locks.Row {
 	var rows []locks.Row
 	for _, row := range s.rows {
 		if strings.Contains(row.Name, s.filter) {
@@ -153,14 +153,14 @@ func (s *Screen) shown() []locks.Row {
 	return rows
 }
 
-// position returns the index of the selected lock, or 0 if that lock is gone.
-func (s *Screen) position(rows []locks.Row) int {
-	return max(slices.IndexFunc(rows, func(row locks.Row) bool { return row.Name == s.name }), 0)
+// selectedIndex returns the index of the selected lock, or 0 if that lock is gone.
+func (s *Screen) selectedIndex(rows []locks.Row) int {
+	return max(slices.IndexFunc(rows, func(row locks.Row) bool { return row.Name == s.selectedName }), 0)
 }
 
-func (s *Screen) move(by int) {
-	if rows := s.shown(); len(rows) > 0 {
-		s.name = rows[min(max(s.position(rows)+by, 0), len(rows)-1)].Name
+func (s *Screen) moveSelection(by int) {
+	if rows := s.visibleRows(); len(rows) > 0 {
+		s.selectedName = rows[min(max(s.selectedIndex(rows)+by, 0), len(rows)-1)].Name
 	}
 }
 
@@ -169,7 +169,7 @@ func (s *Screen) View() tea.View {
 	var lines []string
 	help := "up/down choose  enter inspect  s sort  / filter  q quit"
 	if s.details != nil {
-		lines, help = s.page(), "esc back  q quit"
+		lines, help = s.detailsPage(), "esc back  q quit"
 	} else {
 		lines = s.table()
 	}
@@ -203,8 +203,8 @@ func (s *Screen) title(rows int) string {
 
 // table returns the list of locks, scrolled so that the selected lock is visible.
 func (s *Screen) table() []string {
-	rows := s.shown()
-	position := s.position(rows)
+	rows := s.visibleRows()
+	position := s.selectedIndex(rows)
 	lines := []string{s.title(len(rows))}
 	for _, line := range render.Omissions(s.survey.Omitted(), TooManyLocks) {
 		lines = append(lines, ansi.Truncate(line, s.width, "…"))
@@ -222,8 +222,8 @@ func (s *Screen) table() []string {
 	return lines
 }
 
-// page returns the details and hints of the selected lock.
-func (s *Screen) page() (lines []string) {
+// detailsPage returns the details and hints of the selected lock.
+func (s *Screen) detailsPage() (lines []string) {
 	if s.err != nil {
 		lines = append(lines, s.title(1))
 	}

@@ -17,7 +17,7 @@ import (
 func TestTopFitsIntoTheTerminal(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("名", 100)
-	s := &Screen{survey: &locks.Survey{}, width: 80, height: 10, every: time.Second}
+	s := &Screen{survey: &locks.Survey{}, width: 80, height: 10, refreshInterval: time.Second}
 	for i := range 30 {
 		s.rows = append(s.rows, locks.Row{Lock: locks.Lock{Name: long + string(rune('a'+i)), Kind: locks.Plain, Holders: []locks.Holder{{Owner: long}}}})
 	}
