@@ -19,6 +19,7 @@
 //   - A large or busy set is not cheap. All its values are on one server, which answers nobody else
 //     while a script visits them, and after each release each process tries once for each busy
 //     value that it waits for. If callers wait for many different items, use package multilock.
+//     If other clients need quick answers, stay near a thousand values.
 //   - As with every lock, Redis can lose the key, and paused work can outlast its hold. Package
 //     redlatch lists all conditions of the [guarantees].
 //
