@@ -20,11 +20,15 @@ import (
 )
 
 // movingHold is a hold whose slot moves to another master. Each has a client of its own, which
-// learns of the move from the redirect.
+// learns of the move from the redirect. On a slow machine, the record of a long hold is redirected
+// first. The client then renews the hold at once, while the new master's replica still runs.
 type movingHold struct {
 	*fixture.Fixture
-	lock redlatch.Locker
-	hold *redlatch.Hold
+	lock  redlatch.Locker
+	hold  *redlatch.Hold
+	trust time.Duration // how long a renewal is valid
+	// silentSince is set after the move, when the replica has stopped.
+	silentSince *time.Time
 }
 
 // lengthening is a way in which a write makes a lease longer.
@@ -58,8 +62,7 @@ var lengthenings = []lengthening{
 	{"ReleaseOfAnInnerHold", []string{"Lock"}, func(m movingHold) func() error {
 		inner := m.TakeAs(m.hold.Context(), m.lock)
 		return func() error {
-			before := m.hold.ValidUntil()
-			if err := inner.Unlock(m.Context()); err != nil || m.outlasts(before) {
+			if err := inner.Unlock(m.Context()); err != nil || m.isLengthened() {
 				return err
 			}
 			return errNotLengthened
@@ -90,8 +93,10 @@ func (m movingHold) detach() string {
 	return ticket
 }
 
-// outlasts allows for the client's two clocks, which make ValidUntil vary a little.
-func (m movingHold) outlasts(end time.Time) bool {
+// isLengthened reports whether the hold relies on a write from after the replica's stop. It allows
+// for the client's two clocks, which make ValidUntil vary a little.
+func (m movingHold) isLengthened() bool {
+	end := m.silentSince.Add(m.trust)
 	return m.hold.Err() == nil && m.hold.ValidUntil().Sub(end) > validityJitter
 }
 
@@ -120,6 +125,7 @@ func awaitAnyRenewal(holds ...*redlatch.Hold) error {
 
 func (l lengthening) take(t *testing.T, c *redistest.Cluster, kind, name string) movingHold {
 	t.Helper()
+	var trust time.Duration
 	client := fixture.Client(t, config.Config{Servers: c.Servers()}, []func(*config.Config){
 		synced(config.SyncedSlavesAtLeast(1)), syncWithin(2 * time.Second), fixture.NoRetry,
 		func(c *config.Config) {
@@ -127,6 +133,7 @@ func (l lengthening) take(t *testing.T, c *redistest.Cluster, kind, name string)
 			if l.isRenewal() {
 				c.LockWatchdogTimeout = renewedLease
 			}
+			trust = c.Trust(c.LockWatchdogTimeout)
 		},
 	})
 	lock := map[string]redlatch.Locker{
@@ -134,7 +141,7 @@ func (l lengthening) take(t *testing.T, c *redistest.Cluster, kind, name string)
 		"Read":   rwlock.New(client, name).Read(),
 		"Permit": semaphore.NewExpirable(client, name, semaphore.Total(1), semaphore.ClockMargin(10*time.Millisecond)),
 	}[kind]
-	return movingHold{&fixture.Fixture{T: t, Client: client}, lock, fixture.Take(t, lock)}
+	return movingHold{&fixture.Fixture{T: t, Client: client}, lock, fixture.Take(t, lock), trust, nil}
 }
 
 // slotMove is the move of the slot of a hash tag.
@@ -154,16 +161,16 @@ type redirectedWrite struct {
 	isRenewal bool
 }
 
-func (move slotMove) prepare(t *testing.T, c *redistest.Cluster) (writes []redirectedWrite) {
+func (move slotMove) prepare(t *testing.T, c *redistest.Cluster, silentSince *time.Time) (writes []redirectedWrite) {
 	t.Helper()
 	for _, l := range lengthenings {
 		for _, kind := range l.kinds {
 			m := l.take(t, c, kind, move.tag+l.name+kind)
+			m.silentSince = silentSince
 			write := l.prepare(m)
-			before := m.hold.ValidUntil()
 			w := redirectedWrite{name: move.name + "/" + l.name + "/" + kind, isRenewal: l.isRenewal(), write: func() error {
 				err := write()
-				if err != nil && m.outlasts(before) {
+				if err != nil && m.isLengthened() {
 					return errors.New("the hold was lengthened by a write that failed: " + err.Error())
 				}
 				return err
@@ -192,13 +199,13 @@ func TestRedirectedWriteCountsOnlyIfTheNewMastersReplicaHasIt(t *testing.T) {
 		{name: "ASK/Unconfirmed", to: alone},
 	}
 	var writes []redirectedWrite
+	var silentSince time.Time
 	for i, move := range moves {
 		for n := 0; move.tag == "" || c.MasterOf(t, move.tag) != from; n++ {
 			move.tag = fmt.Sprintf("{%d:%d}", i, n)
 		}
-		writes = append(writes, move.prepare(t, c)...)
+		writes = append(writes, move.prepare(t, c, &silentSince)...)
 	}
-	time.Sleep(2 * validityJitter) // so that a lease which starts anew is clearly longer
 	for _, move := range moves {
 		slot := c.Slot(move.tag)
 		c.BeginMove(t, slot, move.to)
@@ -209,6 +216,8 @@ func TestRedirectedWriteCountsOnlyIfTheNewMastersReplicaHasIt(t *testing.T) {
 	}
 	silent.Stop(t)
 	defer silent.Cont(t)
+	silentSince = time.Now()
+	time.Sleep(2 * validityJitter) // so that a lease which starts anew is clearly longer
 	var renewals, calls sync.WaitGroup
 	defer calls.Wait()
 	got := make([]error, len(writes))
