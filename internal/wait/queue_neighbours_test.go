@@ -1,3 +1,4 @@
+//nolint:testifylint // the scenes run in goroutines of their own, where require must not be used
 package wait_test
 
 import (

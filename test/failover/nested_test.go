@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"testing"
 	"time"
 
@@ -66,7 +67,7 @@ func TestNestedRunTakesTwoRoundTripsAtEachAgeOfTheLease(t *testing.T) {
 func TestNestedMultiLockTakesThreeRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{2, 3, 20} {
-		virtually(t, fmt.Sprint(size), func(t *testing.T) {
+		virtually(t, strconv.Itoa(size), func(t *testing.T) {
 			f, _ := withDistantReplica(t)
 			var members []redlatch.Locker
 			for i := range size {
@@ -197,6 +198,7 @@ func TestFailoverThatLosesNestedStepsLeavesOneOwnerAndThenAFreeLock(t *testing.T
 		"entry": {1, 2, false}, "release": {3, 1, false}, "entries and a reply": {1, 3, true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			eachRecountedKind(t, func(t *testing.T, kind fixture.MakeLock) {
 				b := newLaggingReplica(t)
 				lock, rival := kind(b.Client, fixture.LockName), kind(b.Other, fixture.LockName)

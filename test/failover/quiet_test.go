@@ -98,6 +98,7 @@ func TestLockAfterAQuietTimeIsJudgedByTheNewReplicaList(t *testing.T) {
 		"ReplicaIsReplaced":      func(p *tapped) { p.addReplica(); p.replica.Kill(p) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			afterOneSection(t, func(_ *testing.T, p *tapped) {
 				change(p)
 				time.Sleep(quietTime)
