@@ -18,8 +18,9 @@
 // [InTable]. They are fenced, and Run lets the database check their tokens before the work. So a
 // holder that has lost its lock can't overwrite the work of the next holder.
 //
-// One lock has one fence. Each writer that takes a lock must check its token in the same place, in
-// Go and in Java. A client refuses a second place for a prefix, but it can't see other processes.
+// One lock has one fence: all writers of a lock, in Go and in Java, must check their tokens in the
+// same row. A client refuses a second fence for one prefix of lock names, but can't see the fences
+// of other processes.
 //
 // # What is not guaranteed
 //

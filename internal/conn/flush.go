@@ -33,7 +33,7 @@ func (c *Conn) WatchFlushes(ctx context.Context) error {
 // closeIfStuck closes the connection if it falls silent at CLIENT TRACKING, while the server
 // replies on a new connection. It returns when awaited ends.
 func (c *Conn) closeIfStuck(awaited context.Context) {
-	for c.mayDialAgain() {
+	for c.mayDialProbe() {
 		next := c.wire.protocol.awaitsTracking()
 		if next {
 			c.wire.health.noteSent(false) // replies to earlier requests have ended the count of silence
@@ -48,9 +48,9 @@ func (c *Conn) closeIfStuck(awaited context.Context) {
 	}
 }
 
-// mayDialAgain reports whether the client may test the server with a second connection. The result
+// mayDialProbe reports whether the client may test the server with a second connection. The result
 // is false if the TLS handshakes of many clients may be what delays the reply.
-func (c *Conn) mayDialAgain() bool {
+func (c *Conn) mayDialProbe() bool {
 	s := c.connector.server
 	_, encrypted := c.wire.Conn.(*tls.Conn)
 	return !encrypted || s.Connections() == 1 && !s.SlowHandshakes.Active()

@@ -48,7 +48,7 @@ type Link struct {
 	Listed func(fields string) string
 }
 
-// Attach gives a replica all that the server has, and then each change.
+// Attach adds a replica, which gets a copy of all keys, and then each change.
 func (s *Server) Attach(link Link) *Replica {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -145,7 +145,7 @@ var timedClosePromises = []promise{
 	}},
 }
 
-// startWork runs a function under the lock that needs some time to stop after its context.
+// startWork starts work under the lock. The work returns toStop after its context has ended.
 func (s *suite) startWork(ctx context.Context, p *Process, toStop time.Duration) *fixture.Call {
 	begun := make(chan struct{})
 	work := fixture.Go(s.T, func() error {
