@@ -189,6 +189,29 @@ func TestChainOfHoldsOfOneOwnerKeepsItsLockAndToken(t *testing.T) {
 	})
 }
 
+// The re-entry has run before the lock was deleted, but its reply comes after the next grant.
+func TestLateReplyOfAReentryDoesNotDisplaceTheNextHolder(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		f, _ := withDistantReplica(t)
+		owner := redlatch.WithThreadID(t.Context(), 7)
+		outer := f.TakeAs(owner, f.Lock())
+		runNested(f, outer, f.Lock()) // loads the script
+		late := make(chan struct{})
+		trap := f.Relay.Next(fixture.RunsScript("reenter"), redistest.HoldReply(late))
+		entry := f.StartAs(owner, f.Lock(), redlatch.WithWait(0))
+		trap.AwaitReply(t)
+		f.Server.Do(t, "DEL", fixture.LockName)
+		next := f.Take(f.Lock())
+		f.IsLost(outer, redlatch.ErrLost)
+		close(late)
+		require.ErrorIs(t, entry.Ends(), redlatch.ErrNotAcquired)
+		require.NoError(t, next.Err())
+		f.Release(next)
+		f.IsFree(f.Lock())
+	})
+}
+
 func TestFailoverThatLosesNestedStepsLeavesOneOwnerAndThenAFreeLock(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
