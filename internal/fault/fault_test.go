@@ -20,3 +20,13 @@ func TestEndOfACallStaysInItsError(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorIs(t, err, fault.ErrUnavailable)
 }
+
+// The outage can be the error of an attempt that has met the same wait limit.
+func TestExpiredWaitIsNamedOnce(t *testing.T) {
+	t.Parallel()
+	first := fault.EndedBecauseOf(fault.ErrNotAcquired, fault.ErrUnavailable)
+	second := fault.EndedBecauseOf(fault.ErrNotAcquired, first)
+	require.EqualError(t, second, first.Error())
+	require.ErrorIs(t, second, fault.ErrWaitExpired)
+	require.ErrorIs(t, second, fault.ErrUnavailable)
+}
