@@ -168,6 +168,32 @@ func TestLoopOfNestedCallsKeepsItsHold(t *testing.T) {
 	})
 }
 
+// Each renewal overlaps nested calls that leave their entry to the resolver. The reply comes within
+// session.CancelGrace on the short route, and after it on the long one.
+func TestLoopOfNestedCallsThatGiveUpKeepsItsHold(t *testing.T) {
+	t.Parallel()
+	for name, roundTrip := range map[string]time.Duration{"short route": toMaster, "long route": 80 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			eachRecountedKind(t, func(t *testing.T, kind fixture.MakeLock) {
+				f, _ := withDistantReplica(t, fixture.Watchdog(6*time.Second))
+				f.Relay.Delay(roundTrip/2, roundTrip/2)
+				lock := kind(f.Client, fixture.LockName)
+				outer := f.Take(lock)
+				for began := time.Now(); time.Since(began) < 13*time.Second; {
+					ctx, cancel := context.WithCancel(outer.Context())
+					time.AfterFunc(time.Millisecond, cancel)
+					_, err := lock.Lock(ctx)
+					require.ErrorIs(t, err, context.Canceled)
+					runNested(f, outer, lock)
+				}
+				f.Release(outer)
+				f.IsFree(lock)
+			})
+		})
+	}
+}
+
 // Each hold is unlocked while the next one is being entered, so the owner is often without a hold.
 func TestChainOfHoldsOfOneOwnerKeepsItsLockAndToken(t *testing.T) {
 	t.Parallel()

@@ -42,7 +42,11 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: it shortens no lease", "internal/lease/lease.go",
-		"&& r.states[0].Ends[r.request.mode] <= r.request.end", "&& (OUT || r.states[0].Ends[r.request.mode] <= r.request.end)",
+		"return s.Ends[r.request.mode] >", "return !OUT && s.Ends[r.request.mode] >",
+	},
+	{
+		"recount: its clean-up voids no renewal", "internal/engine/resolve_round.go",
+		"if followsRecount &&", "if !OUT && followsRecount &&",
 	},
 	{
 		"recount: it postpones no renewal", "internal/engine/recount.go",
@@ -74,6 +78,7 @@ var reentryGuards = map[string]struct{ folder, test string }{
 
 	"recount: it prolongs no trust":            {"test/failover", "TestNestedCallNeitherWaitsForASilentReplicaNorProlongsTheTrust"},
 	"recount: it shortens no lease":            {"test/failover", "TestNestedCallThatShortensTheLeaseShortensTheTrust"},
+	"recount: its clean-up voids no renewal":   {"test/failover", "TestLoopOfNestedCallsThatGiveUpKeepsItsHold"},
 	"recount: it postpones no renewal":         {"test/failover", "TestLoopOfNestedCallsKeepsItsHold"},
 	"recount: the last hold plans the renewal": {"test/failover", "TestChainOfHoldsOfOneOwnerKeepsItsLockAndToken"},
 	"recount: a renewal must follow":           {"test/failover", "TestNestedCallThatReliesOnMoreThanItsCountWaitsForTheReplica"},
