@@ -23,7 +23,7 @@ var transactionRules = []rule{
 	},
 	{
 		"sqltx: a prefix has one place", "sqltx/fences.go",
-		"; known != wanted {", "; !OUT && known != wanted {",
+		"if known.place != wanted {", "if !OUT && known.place != wanted {",
 	},
 	{
 		"sqltx: each token has a fence", "sqltx/admission.go",
