@@ -1,6 +1,6 @@
-//go:build extras && unix && !linux
+//go:build unix && !linux
 
-package databases_test
+package sqltest
 
 import "syscall"
 
