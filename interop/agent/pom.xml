@@ -20,6 +20,7 @@
     <slf4j.version>2.0.17</slf4j.version>
     <gson.version>2.13.2</gson.version>
     <mariadb.version>3.5.11</mariadb.version>
+    <postgresql.version>42.7.15</postgresql.version>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
@@ -59,6 +60,13 @@
       <groupId>org.mariadb.jdbc</groupId>
       <artifactId>mariadb-java-client</artifactId>
       <version>${mariadb.version}</version>
+      <scope>runtime</scope>
+    </dependency>
+    <!-- For the operation "writes", which uses both drivers. -->
+    <dependency>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <version>${postgresql.version}</version>
       <scope>runtime</scope>
     </dependency>
   </dependencies>

@@ -35,3 +35,27 @@ func (a *Agent) load(ctx context.Context, req *request) (result LoadResult, err 
 	}
 	return result, json.Unmarshal(value, &result)
 }
+
+// Writes are JDBC transactions, each under the plain locks of its rows.
+type Writes struct {
+	URL   string `json:"url"`   // for JDBC
+	Rows  int    `json:"rows"`  // how many keys a transaction draws
+	Among int    `json:"among"` // the keys are 0 to Among-1
+	// Read and Update have a placeholder for each key, and Insert has one for the first key. Read
+	// must return a positive number for each key.
+	Read   string `json:"read"`
+	Update string `json:"update"`
+	Insert string `json:"insert"`
+
+	Clients []string `json:"clients"` // RunWrites sets their names
+}
+
+// RunWrites has a thread with its own connection for each of the clients, which may be there
+// several times. The name of a lock is the prefix and a key.
+func (a *Agent) RunWrites(ctx context.Context, clients []*Client, prefix string, w Writes, length time.Duration) (LoadResult, error) {
+	w.Clients = make([]string, len(clients))
+	for i, c := range clients {
+		w.Clients[i] = c.name
+	}
+	return a.load(ctx, &request{Op: "writes", Prefix: prefix, Writes: &w, LengthMs: length.Milliseconds()})
+}

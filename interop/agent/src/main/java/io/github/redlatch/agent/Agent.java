@@ -87,6 +87,9 @@ final class Agent {
             case "handlers":
                 background.execute(() -> replies.answer(id, () -> new Handlers(locks, request).run(background)));
                 return;
+            case "writes":
+                background.execute(() -> replies.answer(id, () -> new Writes(locks, request).run(background)));
+                return;
             case "call":
                 thread(request).submit(() -> call(id, request));
                 return;
