@@ -1,8 +1,9 @@
 # The long runs, the benchmarks and the release. The Makefile includes this file.
 #
-#   COUNT=…    how often test-virtual runs each test (50)
-#   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, each run of
-#              bench-cluster
+#   COUNT=…    how often test-virtual runs each test at most (50, or no limit with SECONDS)
+#   SINCE=…    a commit; test-virtual then repeats only the tests that have changed since
+#   SECONDS=…  how long simulate, soak and each test of fuzz run, and, if given, test-virtual and
+#              each run of bench-cluster
 #   TOPOLOGY=… the servers of soak: single (with a replica), lone, sentinel or cluster
 #   SEED=…     repeats the faults of a run of soak, or the input of random, harm and spring
 #   SITUATIONS=… how many situations harm draws (1000), and a fifth as many contended locks
@@ -23,6 +24,7 @@ SITUATIONS ?= 1000
 PAIRS ?= 10000000
 # Only from the command line: many environments have a VERSION of their own.
 VERSION :=
+SINCE :=
 
 # A plain comma would end an argument of $(call).
 comma := ,
@@ -50,15 +52,18 @@ harm: ## compare load shedding with ShedNever in SITUATIONS=n new situations, or
 	@REDLATCH_SEED=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))) GOGC=300 go test -count=1 -v -timeout 3h \
 		-run DoesNoHarm ./test/overload -situations $(SITUATIONS) $(ARGS) | grep -vE '^ *(=== |--- PASS)'
 
-# The folders, in all modules, with tests on the virtual clock. Such a test can still fail by chance,
-# since the order of goroutines differs from run to run. make simulate repeats test/sim.
-VIRTUAL = $(sort $(dir $(shell git grep -lE 'synctest[.]Test|fixture[.](Virtual|EachFault)|locktest[.]Run' -- '*_test.go' \
-	':!test/sim' ':!test/smoke' ':!test/servers' ':!test/thirdparty' ':!internal/testkit/container')))
-test-virtual: ## repeat the tests that need no server COUNT=n times; ARGS=folder for one package
-	@scripts/setup.sh go $(if $(findstring prometheus,$(or $(ARGS),$(VIRTUAL))),prometheus)
-	@status=0; for folder in $(or $(ARGS),$(VIRTUAL)); do \
-		go -C $$folder test -short -tags extras -vet=off -count=$(COUNT) -timeout 3h . || status=1; \
-	done; exit $$status
+# $(call given,NAME) is the variable's value, unless that is this file's default.
+given = $(if $(filter-out file,$(origin $(1))),$($(1)))
+
+# The folders, in all modules, whose tests run under -short. The others have little but real servers,
+# JVMs and builds, or a search of their own, as test/sim has.
+REPEATED = $(sort $(dir $(shell git ls-files --cached --others --exclude-standard -- '*_test.go' \
+	':!*/testdata/*' ':(exclude,glob)cmd/redlatch/*' ':!examples/spring' ':!interop' ':!tools' \
+	':!internal/testkit/container' ':!test/servers' ':!test/sim' ':!test/smoke' ':!test/thirdparty')))
+test-virtual: ## find flaky tests: repeat those that need no server, COUNT=n times or for SECONDS=n; ARGS=folder for one package
+	@scripts/setup.sh go $(if $(findstring prometheus,$(or $(ARGS),$(REPEATED))),prometheus)
+	@go -C tools run ./repeat -since '$(SINCE)' \
+		$(if $(call given,SECONDS),-time $(SECONDS)s -count $(or $(call given,COUNT),0),-count $(COUNT)) $(or $(ARGS),$(REPEATED))
 
 # The promises about time run on the real clock here. With the race detector and four packages at
 # a time, the tests take the processors from each other, and miss their bounds.
@@ -155,7 +160,7 @@ bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchma
 	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \
 	exit $$status
 
-CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(filter-out file,$(origin SECONDS)),-seconds $(SECONDS)) $(ARGS))
+CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(call given,SECONDS),-seconds $(SECONDS)) $(ARGS))
 bench-cluster: ## compare with Redisson on clusters; writes to docs/benchmarks.md unless there are HOLDS=n, SECONDS=n or ARGS; 7 minutes
 	@scripts/setup.sh go redis java maven
 	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ../docs)

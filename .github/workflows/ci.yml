@@ -20,7 +20,7 @@ jobs:
       matrix:
         stages: # .ci/run --help explains them
           - docs lint vulncheck
-          - checks smoke alone
+          - checks smoke repeat alone
           - race
           - suites
     runs-on: ubuntu-latest
@@ -57,6 +57,8 @@ jobs:
             ~/.cache/redlatch
             .build/lint-cache
       - run: .ci/run ${{ matrix.stages }}
+        env:
+          REPEAT_SINCE: ${{ github.event.pull_request.base.sha || github.event.before }}
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -64,6 +66,7 @@ jobs:
           path: |
             .build/*.log
             .build/*.json
+            .build/repeat
           include-hidden-files: true
           overwrite: true
           retention-days: 14

@@ -20,7 +20,7 @@ jobs:
           - mutants
           - interop upgrade
           - simulate fuzz
-          - test-virtual contract
+          - contract
           - test-long
     runs-on: ubuntu-latest
     container: # as in ci.yml; the go command downloads the newer Go
@@ -46,6 +46,38 @@ jobs:
           path: |
             .build/*.log
             .build/*.json
+          include-hidden-files: true
+          overwrite: true
+          retention-days: 14
+
+  # One job would not end in time, so five jobs share the 100 runs of each test.
+  repeat:
+    name: ${{ matrix.stages }} ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4, 5]
+        stages:
+          - test-virtual
+    runs-on: ubuntu-latest
+    container:
+      image: golang:1.26-bookworm
+      options: --init
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Let git use the checkout, which belongs to another user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run ${{ matrix.stages }}
+        env:
+          VIRTUAL_COUNT: 20
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: ${{ matrix.stages }} ${{ matrix.part }}
+          path: .build/repeat
           include-hidden-files: true
           overwrite: true
           retention-days: 14

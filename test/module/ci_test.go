@@ -16,13 +16,14 @@ import (
 // target $BROKEN fails, and the target $SLOW first sleeps.
 const ciProject = `
 git init -q
-mkdir .ci scripts
+mkdir -p .ci scripts test/upgrade/testdata
+printf 'older\nlast\n' >test/upgrade/testdata/releases.txt
 cp "$SCRIPTS/../.ci/run" .ci
 cp "$SCRIPTS/stages.sh" "$SCRIPTS/side-by-side.sh" scripts
 echo '#!/bin/sh' | tee scripts/setup.sh >scripts/vulncheck.sh
 chmod +x scripts/*
-echo '.DEFAULT: ; @[ $@ != "$(SLOW)" ] || sleep 60; echo $@ >>made; [ $@ != "$(BROKEN)" ]' >Makefile
-echo 'Makefile: ;' >>Makefile
+echo 'test .DEFAULT: ; @[ $@ != "$(SLOW)" ] || sleep 60; echo $@ >>made; [ $@ != "$(BROKEN)" ]' >Makefile
+printf 'Makefile: ;\n.PHONY: test\n' >>Makefile
 `
 
 func newCIProject(t *testing.T) project {
@@ -36,12 +37,13 @@ func newCIProject(t *testing.T) project {
 func TestOnlyAPlainRunOfCIEndsAtARedEarlyVerdict(t *testing.T) {
 	t.Parallel()
 	const early = "api check-source test example"
-	const all = early + " docs test-suites test-root"
+	const all = early + " docs test-suites test-virtual test-root"
 	for _, tt := range []struct{ command, made, failed string }{
 		{".ci/run", all, ""},
 		{"BROKEN=api .ci/run", early, "checks"},
 		{"BROKEN=test .ci/run", early, "smoke"},
 		{"BROKEN=docs .ci/run", all, "docs"},
+		{"BROKEN=test-virtual .ci/run", all, "repeat"},
 		{"BROKEN=lint-go .ci/run", all, "lint"},
 		{"BROKEN=check-contract .ci/run", all, "lint"},
 		{"BROKEN=api .ci/run checks smoke alone", early + " test-root", "checks"},
@@ -71,6 +73,15 @@ func TestRedEarlyVerdictStopsTheLinter(t *testing.T) {
 	require.Error(t, err, said)
 	require.Contains(t, said, "early verdict: FAILED")
 	require.NotContains(t, p.run(t, "cat made"), "lint-go")
+}
+
+func TestChangedTestsAreThoseSinceTheGivenCommitOrTheLastRelease(t *testing.T) {
+	t.Parallel()
+	p := newCIProject(t)
+	head := p.run(t, "git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m a; git rev-parse HEAD")
+	for given, want := range map[string]string{head: head, "": "last", strings.Repeat("0", len(head)): "last"} {
+		require.Contains(t, p.run(t, "REPEAT_SINCE="+given+" .ci/run repeat"), "make test-virtual SINCE="+want+" ")
+	}
 }
 
 func TestWorkflowsRunEachStageOfCI(t *testing.T) {
