@@ -87,7 +87,8 @@ func (p place) selected(t *testing.T) (names []string) {
 func TestEachPlaceThatListsParamsConsidersEveryField(t *testing.T) {
 	t.Parallel()
 	for _, p := range places {
-		var omitted, unnamed []string
+		var unnamed []string
+		omitted := []string{"Placeholder"} // it is only for plain locks, and newHold follows it
 		for _, fields := range p.omits {
 			omitted = append(omitted, strings.Fields(fields)...)
 		}

@@ -17,7 +17,7 @@ import (
 // tryRecountLocked makes the request a recount if that is safe and saves a wait. Call it before
 // sending a request that keeps the hold count above 0 both before and afterwards.
 func (c *change) tryRecountLocked() {
-	c.recount = c.mayRecountLocked() && c.ownerState.record.TryOnlyCount()
+	c.recount = c.mayRecountLocked() && c.ownerState.ledger.TryOnlyCount()
 }
 
 func (c *change) mayRecountLocked() bool {
@@ -57,7 +57,7 @@ func (a *acquisition) tryRecountLocked(c *change) (token int64) {
 // not postpone the renewal, or a loop of nested calls would outlive its validity.
 func (e *Engine) planAfterChangeLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
 	switch {
-	case !o.record.OnlyCounted():
+	case !o.ledger.OnlyCounted():
 		e.planLocked(o, sent, lease)
 	case o.renewal.state == renewalUnplanned: // the owner's other holds ended during the request
 		lease = e.cfg.LockWatchdogTimeout

@@ -34,7 +34,7 @@ type unresolved struct {
 	keeps bool
 
 	// aliveFor is how long other clients treat the owner's entry in the fair queue as a live
-	// waiter. It is 0 if this record concerns a hold count and not the fair queue.
+	// waiter. It is 0 if this entry concerns a hold count and not the fair queue.
 	aliveFor time.Duration
 
 	// until is the time by which the state in Redis has expired by itself, provided that the server
@@ -129,7 +129,7 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 			u.awaited = false
 			if replied {
 				u.request = 0
-				o.record.Outdate()
+				o.ledger.Outdate()
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
-	require.LessOrEqual(t, o.record.ValidUntil(lease.Exclusive), e.validityEnd(entry.sent, entry.lease))
+	require.LessOrEqual(t, o.ledger.ValidUntil(lease.Exclusive), e.validityEnd(entry.sent, entry.lease))
 	require.Len(t, o.unresolved.Load().list, 2, "the resolver releases it")
 }
 
@@ -110,6 +110,6 @@ func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	inner.endLocked()
 	e.beginReleaseLocked(o, l)
 	require.Len(t, e.dueNow(now).renew, 1)
-	e.renewedLocked(renewing{ownerState: o, epoch: o.record.Epoch(), exclusive: true}, now, now, true, nil)
+	e.renewedLocked(renewing{ownerState: o, epoch: o.ledger.Epoch(), exclusive: true}, now, now, true, nil)
 	require.Empty(t, e.dueNow(now).renew, "the next renewal is sent at once")
 }

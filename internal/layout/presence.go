@@ -15,6 +15,10 @@ const (
 	Present                  // the master has a replica, even if that replica still loads its data
 )
 
+// ShowsReplication reports whether the master takes part in replication, or lately has. Another
+// server may then have a copy of the master's data, and may take over.
+func (p Presence) ShowsReplication() bool { return p >= Traces }
+
 // Presence returns what the list says about the master's replicas.
 func (r Replication) Presence() Presence {
 	switch {

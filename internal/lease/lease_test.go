@@ -102,10 +102,10 @@ func (s *server) protects(m lease.Mode) clock.Instant {
 	}
 }
 
-// client does what the engine does with a Record.
+// client does what the engine does with a Ledger.
 type client struct {
 	*server
-	record lease.Record
+	ledger lease.Ledger
 	counts [2]int // its holds by mode
 
 	inDoubt bool // the answer to a request of a mode was lost
@@ -134,28 +134,28 @@ func (c *client) request(t *rapid.T) {
 		return
 	}
 	ttl := draw(t, "ttl", 100)
-	c.record.Begin(m, count, c.now.Add(ttl))
+	c.ledger.Begin(m, count, c.now.Add(ttl))
 	c.pass(draw(t, "latency", 5))
 	run := func() bool { return c.set(m, count, ttl) }
 	switch fate := rapid.SampledFrom([]string{"answered", "answered", "answer lost", "not sent", "late"}).Draw(t, "fate"); fate {
 	case "answered":
 		if run() {
-			c.record.TookEffect()
+			c.ledger.TookEffect()
 			c.counts[m] = count
 			return
 		}
-		c.record.HadNoEffect()
+		c.ledger.HadNoEffect()
 		if c.counts[m] > 0 {
 			c.lose()
 		}
 	case "not sent":
-		c.record.HadNoEffect()
+		c.ledger.HadNoEffect()
 	default:
 		c.inDoubt, c.doubt, c.late = true, m, func() { run() }
 		if fate == "answer lost" {
 			c.arrive(t)
 		}
-		c.record.MayHaveEffect()
+		c.ledger.MayHaveEffect()
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *client) settle(*rapid.T) {
 		return
 	}
 	c.inDoubt, c.late = false, nil
-	if !c.record.Resolve(c.doubt, c.server.counts[c.doubt]) {
+	if !c.ledger.Resolve(c.doubt, c.server.counts[c.doubt]) {
 		c.lose()
 		return
 	}
@@ -181,8 +181,8 @@ func (c *client) settle(*rapid.T) {
 // lose gives up everything. The server may still have it, which the engine releases.
 func (c *client) lose() {
 	for m := range c.counts {
-		c.record.Begin(lease.Mode(m), 0, 0)
-		c.record.TookEffect()
+		c.ledger.Begin(lease.Mode(m), 0, 0)
+		c.ledger.TookEffect()
 	}
 	c.counts, c.server.counts = [2]int{}, [2]int{}
 	c.marker = 0
@@ -194,16 +194,16 @@ func (c *client) renew(t *rapid.T) {
 		return
 	}
 	ttl := draw(t, "ttl", 100)
-	c.renewing, c.epoch, c.end = true, c.record.Epoch(), c.now.Add(ttl)
+	c.renewing, c.epoch, c.end = true, c.ledger.Epoch(), c.now.Add(ttl)
 	c.pass(draw(t, "latency", 5))
 	c.held = c.server.renew(c.counts[lease.Exclusive] > 0, c.counts[lease.Shared] > 0, ttl)
 }
 
 func (c *client) renewed(*rapid.T) {
 	if c.renewing && c.held && !c.inDoubt {
-		c.record.Renewed(c.epoch, c.end)
-		c.record.RenewedMode(lease.Exclusive, c.epoch, c.end)
-		c.record.RenewedMode(lease.Shared, c.epoch, c.end)
+		c.ledger.Renewed(c.epoch, c.end)
+		c.ledger.RenewedMode(lease.Exclusive, c.epoch, c.end)
+		c.ledger.RenewedMode(lease.Shared, c.epoch, c.end)
 	}
 	c.renewing = false
 }
@@ -226,7 +226,7 @@ func (c *client) otherLeaves(*rapid.T) {
 func (c *client) check(t *rapid.T) {
 	for m := range c.counts {
 		mode := lease.Mode(m)
-		trust := c.record.ValidUntil(mode)
+		trust := c.ledger.ValidUntil(mode)
 		if c.counts[m] > 0 && trust > c.now && trust > c.protects(mode) {
 			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust.Sub(c.now), c.protects(mode).Sub(c.now))
 		}
@@ -255,7 +255,7 @@ func TestTrustNeverOutlivesWhatTheServerProtects(t *testing.T) {
 // shortened the lease that this one set.
 func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	t.Parallel()
-	var r lease.Record
+	var r lease.Ledger
 	r.Begin(lease.Exclusive, 1, clock.Instant(time.Minute))
 	r.TookEffect()
 	epoch := r.Epoch()
@@ -269,14 +269,14 @@ func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		conclude func(*lease.Record)
+		conclude func(*lease.Ledger)
 		until    clock.Instant
 	}{
-		"no effect": {(*lease.Record).HadNoEffect, clock.Instant(time.Minute)},
-		"effect":    {(*lease.Record).TookEffect, clock.Instant(2 * time.Second)},
-		"in doubt":  {(*lease.Record).MayHaveEffect, clock.Instant(2 * time.Second)},
+		"no effect": {(*lease.Ledger).HadNoEffect, clock.Instant(time.Minute)},
+		"effect":    {(*lease.Ledger).TookEffect, clock.Instant(2 * time.Second)},
+		"in doubt":  {(*lease.Ledger).MayHaveEffect, clock.Instant(2 * time.Second)},
 	} {
-		var r lease.Record
+		var r lease.Ledger
 		r.Begin(lease.Exclusive, 2, clock.Instant(time.Second))
 		r.TookEffect()
 		epoch := r.Epoch()
@@ -291,25 +291,25 @@ func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 
 func TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped(t *testing.T) {
 	t.Parallel()
-	request := func(m lease.Mode, conclude func(*lease.Record)) func(*lease.Record) {
-		return func(r *lease.Record) {
+	request := func(m lease.Mode, conclude func(*lease.Ledger)) func(*lease.Ledger) {
+		return func(r *lease.Ledger) {
 			r.Begin(m, 1, clock.Instant(time.Second))
 			conclude(r)
 		}
 	}
-	read, write := request(lease.Shared, (*lease.Record).TookEffect), request(lease.Exclusive, (*lease.Record).TookEffect)
+	read, write := request(lease.Shared, (*lease.Ledger).TookEffect), request(lease.Exclusive, (*lease.Ledger).TookEffect)
 	for name, c := range map[string]struct {
-		overlap []func(*lease.Record)
+		overlap []func(*lease.Ledger)
 		counts  bool
 	}{
-		"reads":            {[]func(*lease.Record){read, read, read}, true},
-		"a write, a read":  {[]func(*lease.Record){write, read}, false},
-		"a read, a write":  {[]func(*lease.Record){read, write}, false},
-		"a read in doubt":  {[]func(*lease.Record){request(lease.Shared, (*lease.Record).MayHaveEffect)}, false},
-		"a late reply":     {[]func(*lease.Record){read, (*lease.Record).Outdate}, false},
-		"reads after that": {[]func(*lease.Record){(*lease.Record).Outdate, read, read}, false},
+		"reads":            {[]func(*lease.Ledger){read, read, read}, true},
+		"a write, a read":  {[]func(*lease.Ledger){write, read}, false},
+		"a read, a write":  {[]func(*lease.Ledger){read, write}, false},
+		"a read in doubt":  {[]func(*lease.Ledger){request(lease.Shared, (*lease.Ledger).MayHaveEffect)}, false},
+		"a late reply":     {[]func(*lease.Ledger){read, (*lease.Ledger).Outdate}, false},
+		"reads after that": {[]func(*lease.Ledger){(*lease.Ledger).Outdate, read, read}, false},
 	} {
-		var r lease.Record
+		var r lease.Ledger
 		write(&r)
 		for range 254 { // the count of requests reaches its limit during the renewal
 			read(&r)

@@ -41,9 +41,9 @@ func Is(err error) bool {
 	return r.Is() && !r.Temporary()
 }
 
-// Record holds the consecutive refusals of one command at one server. The zero value has no
-// refusal. A Record is safe for concurrent use.
-type Record struct {
+// Streak holds the consecutive refusals of one command at one server. The zero value has no
+// refusal. A Streak is safe for concurrent use.
+type Streak struct {
 	mu        sync.Mutex // guards the rest
 	state     State
 	since     time.Time // the time of the first refusal, or else of the first Postpone
@@ -53,89 +53,89 @@ type Record struct {
 
 // Refused records a refusal, and returns the new state. The first refusal is never believed, and
 // its probe is due at once. A later refusal is believed if the refusals have lasted for patience.
-func (r *Record) Refused(patience time.Duration) State {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (s *Streak) Refused(patience time.Duration) State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	now := time.Now()
-	r.latest = now
-	switch lasted := now.Sub(r.since); {
-	case r.state == None:
-		r.state = Doubted
-		r.since, r.nextProbe = now, now
-	case r.state == Doubted && lasted < patience:
-		r.nextProbe = now.Add(min(MinPause, patience-lasted))
+	s.latest = now
+	switch lasted := now.Sub(s.since); {
+	case s.state == None:
+		s.state = Doubted
+		s.since, s.nextProbe = now, now
+	case s.state == Doubted && lasted < patience:
+		s.nextProbe = now.Add(min(MinPause, patience-lasted))
 	default:
-		r.state = Believed
-		r.pauseLocked(now)
+		s.state = Believed
+		s.pauseLocked(now)
 	}
-	return r.state
+	return s.state
 }
 
 // Postpone begins the next pause after a probe that has shown nothing, as when the server did not
 // reply. The state stays as it is.
-func (r *Record) Postpone() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (s *Streak) Postpone() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	now := time.Now()
-	if r.since.IsZero() {
-		r.since = now
+	if s.since.IsZero() {
+		s.since = now
 	}
-	r.pauseLocked(now)
+	s.pauseLocked(now)
 }
 
-func (r *Record) pauseLocked(now time.Time) {
-	r.nextProbe = now.Add(min(max(now.Sub(r.since), MinPause), MaxPause))
+func (s *Streak) pauseLocked(now time.Time) {
+	s.nextProbe = now.Add(min(max(now.Sub(s.since), MinPause), MaxPause))
 }
 
 // Clear forgets the refusals, and returns the previous state.
-func (r *Record) Clear() State {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	before := r.state
-	r.state = None
-	r.since = time.Time{}
+func (s *Streak) Clear() State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.state
+	s.state = None
+	s.since = time.Time{}
 	return before
 }
 
 // State returns the current state.
-func (r *Record) State() State {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.state
+func (s *Streak) State() State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
 }
 
 // HasLasted reports whether a believed refusal has lasted for d, and the server still repeats it.
 // The state alone does not show that, because a server that has died keeps its state.
-func (r *Record) HasLasted(d time.Duration) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.state == Believed && r.latest.Sub(r.since) >= d && time.Since(r.latest) < 2*MaxPause
+func (s *Streak) HasLasted(d time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state == Believed && s.latest.Sub(s.since) >= d && time.Since(s.latest) < 2*MaxPause
 }
 
 // Certain reports whether the refusal err shows that the server lacks or forbids the command: the
 // error says so, or the refusals have lasted for MaxPause. Any other refusal may be a passing
 // failure of a proxy, and is no reason to give up a command that has worked.
-func (r *Record) Certain(err error) bool {
-	return reply.Of(err).CommandRefused() || r.HasLasted(MaxPause)
+func (s *Streak) Certain(err error) bool {
+	return reply.Of(err).CommandRefused() || s.HasLasted(MaxPause)
 }
 
 // NextProbe returns the time until the next probe, which is negative if that time has passed.
 // refused is false in the state None, where the command's next use shows a refusal.
-func (r *Record) NextProbe() (in time.Duration, refused bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return time.Until(r.nextProbe), r.state != None
+func (s *Streak) NextProbe() (in time.Duration, refused bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Until(s.nextProbe), s.state != None
 }
 
 // Due reports whether the command is refused, and should be probed now.
-func (r *Record) Due() bool {
-	in, refused := r.NextProbe()
+func (s *Streak) Due() bool {
+	in, refused := s.NextProbe()
 	return refused && in <= 0
 }
 
 // EndPause makes the next probe due at once.
-func (r *Record) EndPause() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.nextProbe = time.Now()
+func (s *Streak) EndPause() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.nextProbe = time.Now()
 }

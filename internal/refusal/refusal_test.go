@@ -16,7 +16,7 @@ func TestPausesGrowOnceARefusalIsBelieved(t *testing.T) {
 		2500 * time.Millisecond: {0, 1, 1, 0.5, 2.5, 5, 10, 20, 40, 60},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var r refusal.Record
+			var r refusal.Streak
 			for range 3 {
 				began := time.Now()
 				for i, seconds := range want {
@@ -39,7 +39,7 @@ func TestPausesGrowOnceARefusalIsBelieved(t *testing.T) {
 
 func TestPostponedProbesPauseLongerAndConcludeNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r refusal.Record
+		var r refusal.Streak
 		for refusals, state := range []refusal.State{refusal.None, refusal.Doubted, refusal.Believed} {
 			for range refusals {
 				r.Refused(0)
@@ -57,7 +57,7 @@ func TestPostponedProbesPauseLongerAndConcludeNothing(t *testing.T) {
 
 func TestRefusalLastsOnlyWhileTheServerRepeatsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r refusal.Record
+		var r refusal.Streak
 		r.Refused(0)
 		r.Refused(0)
 		time.Sleep(time.Second)

@@ -8,7 +8,6 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/layout"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -107,7 +106,7 @@ func (m *Master) redirectDummyWrite(job *commit) bool {
 }
 
 // cannotFailOver reports whether no replica can take over, so that no failover can undo a write.
-func (m *Master) cannotFailOver() bool { return m.NeedsNoWait() && m.Replicas() < layout.Traces }
+func (m *Master) cannotFailOver() bool { return m.NeedsNoWait() && !m.Replicas().ShowsReplication() }
 
 // addUnacked adds w to the tracked writes, if there is room. It returns false if the Master is
 // closed.

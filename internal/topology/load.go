@@ -11,7 +11,7 @@ import (
 
 // loadRetryDelay is how long ReadLoad stops sending a command that the server does not support.
 //
-// ReadLoad keeps no refusal.Record, and believes the first error. A Record would repeat the query
+// ReadLoad keeps no refusal.Streak, and believes the first error. A Streak would repeat the query
 // at a server that may be overloaded, and exclusion never depends on the reply.
 const loadRetryDelay = 5 * time.Minute
 

@@ -10,12 +10,12 @@ import (
 )
 
 // refusalsOf returns the node's record for a query, such as INFO with one section.
-func (n *Node) refusalsOf(query []string) *refusal.Record {
+func (n *Node) refusalsOf(query []string) *refusal.Streak {
 	name := strings.Join(query, " ")
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.refusals[name] == nil {
-		n.refusals[name] = new(refusal.Record)
+		n.refusals[name] = new(refusal.Streak)
 	}
 	return n.refusals[name]
 }

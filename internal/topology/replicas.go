@@ -30,7 +30,7 @@ func (t *Topology) Replicates() bool {
 // replicas. With a single address, the result is true only after the client has seen that the
 // server takes part in replication.
 func (t *Topology) MayFailOver() bool {
-	return t.discovery != nil || max(t.replicas.Highest(), t.Master("").Writes.Replicas()) >= layout.Traces
+	return t.discovery != nil || max(t.replicas.Highest(), t.Master("").Writes.Replicas()).ShowsReplication()
 }
 
 // ReplicaWait returns how long a write to key may have to wait for replicas, beyond its own
@@ -98,7 +98,7 @@ func (t *Topology) surveyLoneServer(n *Node) {
 	defer cancel()
 	text, err := infoText(n.query(ctx, link, replicationQuery)[0])
 	// A backlog alone is ignored here, because each backup leaves a backlog for an hour.
-	if p := layout.ReadIdentity("", text, time.Now()).Replicas; err == nil && p > layout.Traces {
+	if p := layout.ReadIdentity("", text, time.Now()).Replicas; err == nil && p >= layout.Promoted {
 		t.noteReplicas(p)
 	}
 }

@@ -11,20 +11,12 @@ import (
 // maxRecordsRead bounds the pipeline of one call of ReadRecords.
 const maxRecordsRead = 1000
 
-type skipRecordsKey struct{}
-
-// WithoutRecords returns a context in which ReadRecords sends nothing. It is for callers of Inspect
-// that need only the owners and their notes.
-func WithoutRecords(ctx context.Context) context.Context {
-	return context.WithValue(ctx, skipRecordsKey{}, true)
-}
-
 // ReadRecords returns one Record for each of the given holders of the lock or semaphore at key. The
 // caller must pass only current holders, because a record can outlast its hold. ReadRecords makes a
 // single attempt, and a failure gives the zero Record.
 func ReadRecords(ctx context.Context, s *session.Session, key string, holders []string) []luacall.Record {
 	records := make([]luacall.Record, len(holders))
-	if len(holders) == 0 || ctx.Value(skipRecordsKey{}) != nil {
+	if len(holders) == 0 {
 		return records
 	}
 	holders = holders[:min(len(holders), maxRecordsRead)]

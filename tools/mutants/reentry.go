@@ -50,7 +50,7 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: it postpones no renewal", "internal/engine/recount.go",
-		"case !o.record.OnlyCounted():", "case OUT || !o.record.OnlyCounted():",
+		"case !o.ledger.OnlyCounted():", "case OUT || !o.ledger.OnlyCounted():",
 	},
 	{
 		"recount: the last hold plans the renewal", "internal/engine/recount.go",
