@@ -142,42 +142,40 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@GOTOOLCHAIN=$(NEWER_GO) scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes to docs/benchmarks.md; 17 minutes
-	@scripts/setup.sh go redis java maven
-	@go -C bench run ./compare -write ../docs $(ARGS)
+bench: ## compare with other lock libraries; writes the benchmark pages; 20 minutes
+	@scripts/setup.sh go redis java maven postgres mariadb
+	@go -C bench run ./compare -write .. $(ARGS)
 
 bench-quick: ## the same with three rounds and smaller loads, and without the report; ARGS=-h for flags
-	@scripts/setup.sh go redis java maven
+	@scripts/setup.sh go redis java maven postgres mariadb
 	@go -C bench run ./compare -rounds 3 -warm-up 4s -short $(ARGS)
 
-bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.md, beside the raw scripts
+bench-guard: ## fail when Redlatch is a quarter slower than in docs/benchmarks.json, beside the raw scripts
 	@scripts/setup.sh go redis
-	@go -C bench run ./compare -cases requests,16,hand -libraries floor,redlatch -rounds 25 -guard ../docs $(ARGS)
+	@go -C bench run ./compare -cases requests,16,hand -libraries floor,redlatch -rounds 25 -guard .. $(ARGS)
 
-bench-fleet: ## services in Go and Java on one busy lock; writes to docs/benchmarks.md unless there are ARGS; 8 minutes
+bench-fleet: ## services in Go and Java on one busy lock; writes the benchmark pages unless there are ARGS; 8 minutes
 	@scripts/setup.sh go redis java maven
-	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ../docs) || status=$$?; \
-	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write ../docs || status=$$?;) \
+	@status=0; go -C bench run ./fleet $(or $(ARGS),-write ..) || status=$$?; \
+	$(if $(ARGS),,go -C bench run ./fleet -cluster sharded -cases migration -write .. || status=$$?;) \
 	exit $$status
 
 CLUSTER_ARGS = $(strip $(if $(HOLDS),-holds $(HOLDS)) $(if $(call given,SECONDS),-seconds $(SECONDS)) $(ARGS))
-bench-cluster: ## compare with Redisson on clusters; writes to docs/benchmarks.md unless there are HOLDS=n, SECONDS=n or ARGS; 7 minutes
+bench-cluster: ## compare with Redisson on clusters; writes the benchmark pages unless there are HOLDS=n, SECONDS=n or ARGS; 7 minutes
 	@scripts/setup.sh go redis java maven
-	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ../docs)
+	@go -C bench run ./cluster $(or $(CLUSTER_ARGS),-write ..)
 
-bench-maintenance: ## compare with Redisson during work on the servers; writes to docs/benchmarks.md unless there are ARGS; 8 minutes
+bench-maintenance: ## compare with Redisson during work on the servers; writes the benchmark pages unless there are ARGS; 8 minutes
 	@scripts/setup.sh go redis java maven haproxy
-	@go -C bench run ./maintenance $(or $(ARGS),-write ../docs)
+	@go -C bench run ./maintenance $(or $(ARGS),-write ..)
 
 bench-features: ## what each feature, command of the tool and SQL gate costs, small and ten times larger; ARGS skip the gates
 	@scripts/setup.sh go redis $(if $(ARGS),,postgres mariadb)
 	@go -C bench run ./features $(ARGS)
 	@$(if $(ARGS),,go -C test/thirdparty test -tags extras -run '^$$' -bench 'Gates|Transaction' -benchtime 200x ./databases)
 
-bench-page: ## write docs/benchmarks.md again from the raw results; measures nothing
-	@for program in compare fleet cluster; do go -C bench run ./$$program -render ../docs; done
-	@[ ! -f docs/benchmarks/fleet-sharded.json ] || go -C bench run ./fleet -cluster sharded -render ../docs
-	@[ ! -f docs/benchmarks/maintenance.json ] || go -C bench run ./maintenance -render ../docs
+bench-page: ## write docs/benchmarks.md and bench/README.md again from the raw results; measures nothing
+	@for program in compare fleet 'fleet -cluster sharded' cluster maintenance; do go -C bench run ./$$program -render ..; done
 
 api-record: ## for a release: add what is new to the files in api; it never removes a line
 	@go -C tools run ./api -record

@@ -1,7 +1,7 @@
 // Command cluster measures Redlatch, and then Redisson, with many locks that are held on a Redis
 // Cluster, and with locks that are waited for while the master fails. `make bench-cluster` runs it.
 // With -write it saves the raw results after each run, and writes its section of
-// docs/benchmarks.md; -render writes that section again.
+// docs/benchmarks.md and bench/README.md; -render writes that section again.
 //
 //   - frozen: locks without a lease on three masters, one of which is stopped by SIGSTOP. How many
 //     locks on the other two are lost, how short their TTLs become, and how many holders on the

@@ -36,7 +36,7 @@ type plan struct {
 	watchdog  time.Duration // lockWatchdogTimeout of both libraries
 	runs      []string      // frozen, failover, or a latency
 	libraries []string
-	write     string // the folder of the page, or empty
+	write     string // the root of the repository, or empty
 	render    string // the folder whose page is written again, or empty
 }
 
@@ -64,8 +64,8 @@ func parse(args []string) (plan, error) {
 	flags.DurationVar(&p.watchdog, "watchdog", defaultWatchdog, "lockWatchdogTimeout")
 	flags.StringVar(&runs, "runs", "frozen,failover,2ms", "what to run: frozen, failover, zone, or a round trip's additional time")
 	flags.StringVar(&libraries, "libraries", "redlatch,redisson", "which libraries to measure")
-	flags.StringVar(&p.write, "write", "", "write the raw results and their section of the page into the `folder`")
-	flags.StringVar(&p.render, "render", "", "measure nothing: write the section of the page from the raw results in the `folder`")
+	flags.StringVar(&p.write, "write", "", "write the raw results and their section of the pages into the repository at `root`")
+	flags.StringVar(&p.render, "render", "", "measure nothing: write the section from the raw results of the repository at `root`")
 	if err := flags.Parse(args); err != nil {
 		return p, err
 	}

@@ -18,11 +18,11 @@ import (
 //go:embed section.md.tmpl
 var sectionTemplate string
 
-// dataFile has the raw results, below the folder of the page.
-const dataFile = "benchmarks/cluster.json"
+// dataFile has the raw results, below the root of the repository.
+const dataFile = "docs/benchmarks/cluster.json"
 
 // zoneFile has those of the run "zone".
-const zoneFile = "benchmarks/zone.json"
+const zoneFile = "docs/benchmarks/zone.json"
 
 // results are what a run has measured, and how.
 type results struct {
@@ -43,7 +43,7 @@ func (r results) file() string {
 	return dataFile
 }
 
-// render writes this program's section of the page in a folder, from the raw results there.
+// render writes this program's section of the pages below a folder, from the raw results there.
 func render(folder string) error {
 	var r results
 	if err := page.Load(filepath.Join(folder, dataFile), &r); err != nil {
@@ -97,7 +97,7 @@ func (r results) share(part, whole, library string) string {
 
 func (r results) table() string {
 	var b strings.Builder
-	b.WriteString("| case | figure | Redlatch | Redisson |\n| --- | --- | --- | --- |\n")
+	b.WriteString("| case | figure | Redlatch | " + page.Redisson(r.Setting) + " |\n| --- | --- | --- | --- |\n")
 	row := func(title, figure string, cell func(library string) string) {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", title, figure, cell("redlatch"), cell("redisson"))
 	}

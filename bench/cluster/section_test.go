@@ -2,9 +2,7 @@ package main
 
 import (
 	"io"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,12 +15,10 @@ import (
 func TestPageSaysWhatWasMeasured(t *testing.T) {
 	t.Parallel()
 	var r results
-	require.NoError(t, page.Load("../../docs/"+dataFile, &r))
+	require.NoError(t, page.Load("../../"+dataFile, &r))
 	text, err := r.section()
 	require.NoError(t, err)
-	written, err := os.ReadFile("../../docs/" + page.File)
-	require.NoError(t, err)
-	require.Contains(t, string(written), strings.TrimSpace(text), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", text))
 }
 
 func TestTableHidesNoFailure(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/redlatch/redlatch/bench/internal/delay"
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
+	"github.com/redlatch/redlatch/bench/internal/page"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
@@ -204,9 +204,7 @@ func TestDocumentSaysWhatWasMeasured(t *testing.T) {
 	require.NoError(t, err)
 	document, err := r.document()
 	require.NoError(t, err)
-	written, err := os.ReadFile("../../docs/benchmarks.md")
-	require.NoError(t, err)
-	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", document))
 }
 
 func TestAddedRowsHaveTheirOwnCommitAndLeaveTheOthers(t *testing.T) {
@@ -227,6 +225,27 @@ func TestAddedRowsHaveTheirOwnCommitAndLeaveTheOthers(t *testing.T) {
 		} {
 			require.Contains(t, document, want)
 		}
+	}
+}
+
+func TestHeadlineNamesTheRedissonThatEachRowHasMeasured(t *testing.T) {
+	t.Parallel()
+	with := func(release string, rows ...*comparison) report {
+		r := report{Machine: machine{Libraries: []about{{Name: "redisson", Version: release}}}}
+		for _, c := range rows {
+			r.Comparisons = append(r.Comparisons, result{Name: c.name, Entries: []entry{{Library: "redisson"}}})
+		}
+		return r
+	}
+	earlier := with("4.8.0", comparisons[:2]...)
+	for want, r := range map[string]report{
+		"| Redisson 4.8.0 |":                   earlier,
+		"| Redisson 4.9.0 |":                   with("4.9.0", comparisons[:2]...).addedTo(earlier),
+		"| Redisson 4.8.0, Redisson 4.9.0 † |": with("4.9.0", comparisons[1]).addedTo(earlier),
+	} {
+		document, err := r.document()
+		require.NoError(t, err)
+		require.Contains(t, document, want)
 	}
 }
 

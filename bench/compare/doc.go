@@ -1,7 +1,7 @@
 // Command compare measures Redlatch beside other lock libraries, and beside the least that a lock
 // could cost: the same scripts without a library around them. `make bench` runs all of it, and
-// writes its sections of docs/benchmarks.md. The raw results are saved after each case, and a case
-// that fails does not end the run.
+// writes its sections of docs/benchmarks.md and bench/README.md. The raw results are saved after
+// each case, and a case that fails does not end the run.
 //
 // While you make Redlatch faster, this takes 45 s:
 //
@@ -36,6 +36,6 @@
 //	-libraries NAME,…  the first one is what the others are compared with
 //	-rounds N          more rounds for a narrower interval
 //	-add               with -write: only these rows of the report change, and get their own commit
-//	-render FOLDER     only write the section again, from the raw results
+//	-render ROOT       only write the sections again, from the raw results
 //	-profiles FOLDER   CPU, allocation, mutex and block profiles of each comparison; for one library
 package main

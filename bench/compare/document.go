@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"text/template"
 	"time"
 
@@ -16,10 +18,10 @@ import (
 //go:embed benchmarks.md.tmpl
 var pageTemplate string
 
-// dataFile has the raw results, beside the page.
-const dataFile = "benchmarks.json"
+// dataFile has the raw results, below the root of the repository.
+const dataFile = "docs/benchmarks.json"
 
-// render writes this program's sections of the page in a folder, from the raw results there.
+// render writes this program's sections of the pages below a folder, from the raw results there.
 func render(folder string) error {
 	r, err := loadReport(filepath.Join(folder, dataFile))
 	if err != nil {
@@ -51,6 +53,28 @@ func (r report) rows(table string) (rows []tableRow) {
 		}
 	}
 	return rows
+}
+
+// redissonOf names the release of Redisson that some rows have measured. If their runs had several
+// releases, each has the mark of its run.
+func (r report) redissonOf(rows []tableRow) string {
+	var releases, marked []string
+	for _, row := range rows {
+		if row.Result.of("redisson") == nil {
+			continue
+		}
+		run := r.Machine
+		if row.Result.Apart != nil {
+			run = row.Result.Apart.Machine
+		}
+		release := page.Redisson(run.String())
+		releases, marked = append(releases, release), append(marked, release+r.mark(row.Result.Apart))
+	}
+	if releases = slices.Compact(releases); len(releases) == 1 {
+		return releases[0]
+	}
+	slices.Sort(marked)
+	return cmp.Or(strings.Join(slices.Compact(marked), ", "), "Redisson")
 }
 
 // functions are those of the template.
@@ -110,6 +134,10 @@ var functions = template.FuncMap{
 			longest = max(longest, c.load.Time)
 		}
 		return longest
+	},
+	"redisson": report.redissonOf,
+	"marked": func(rows []tableRow) bool {
+		return slices.ContainsFunc(rows, func(row tableRow) bool { return row.Result.Apart != nil })
 	},
 	"parts":   report.parts,
 	"mark":    report.mark,

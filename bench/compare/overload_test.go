@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,7 +82,7 @@ func TestOverloadsOfTwoRunsShareTheirSection(t *testing.T) {
 	folder := t.TempDir()
 	require.NoError(t, s.merged().save(filepath.Join(folder, dataFile)))
 	require.NoError(t, render(folder))
-	written, err := os.ReadFile(filepath.Join(folder, page.File))
+	written, err := os.ReadFile(filepath.Join(folder, page.Details))
 	require.NoError(t, err)
 	for _, want := range []string{
 		"500ms deadline | 90 % (0.0 s) | – | 0 % (over 2 s) | – | 10 % (1.5 s) |", "400ms deadline | – | 80 % (0.0 s) | – |",
@@ -103,7 +102,5 @@ func TestDocumentSaysWhatTheOverloadsMeasured(t *testing.T) {
 	require.NoError(t, err)
 	document, err := r.overloadDocument()
 	require.NoError(t, err)
-	written, err := os.ReadFile("../../docs/benchmarks.md")
-	require.NoError(t, err)
-	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", document))
 }

@@ -23,8 +23,8 @@ import (
 //go:embed overload.md.tmpl
 var overloadTemplate string
 
-// chartFile is relative to the page.
-const chartFile = "benchmarks/peak.svg"
+// chartFile is below the root of the repository.
+const chartFile = "docs/benchmarks/peak.svg"
 
 // columns are the libraries in the table and the chart. The colours stay apart for the
 // colour-blind.

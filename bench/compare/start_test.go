@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -45,7 +44,7 @@ func TestStartShowsMediansAndOutlastsARunOfOtherCases(t *testing.T) {
 	folder := t.TempDir()
 	require.NoError(t, s.merged().save(filepath.Join(folder, dataFile)))
 	require.NoError(t, render(folder))
-	written, err := os.ReadFile(filepath.Join(folder, page.File))
+	written, err := os.ReadFile(filepath.Join(folder, page.Details))
 	require.NoError(t, err)
 	for _, want := range []string{"distant | 6.1 | – | 3.0", "silent | 122 ms | – | 60 ms", "commit a, "} {
 		require.Contains(t, string(written), want)
@@ -58,7 +57,5 @@ func TestDocumentSaysWhatTheStartMeasured(t *testing.T) {
 	require.NoError(t, err)
 	document, err := page.Fill(startTemplate, nil, r.Start)
 	require.NoError(t, err)
-	written, err := os.ReadFile("../../docs/benchmarks.md")
-	require.NoError(t, err)
-	require.Contains(t, string(written), strings.TrimSpace(document), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", document))
 }

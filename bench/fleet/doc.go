@@ -3,10 +3,10 @@
 // Java, in the same run. A case fails if two processes were inside at once; the run goes on, and
 // ends with status 1. The raw results are saved after each case.
 //
-//	make bench-fleet                                # all cases; writes to docs/benchmarks.md
+//	make bench-fleet                                # all cases; writes the pages
 //	go -C bench run ./fleet -cases migration,many   # those with one of the words in their titles
 //	go -C bench run ./fleet -cluster sharded        # on three masters; or: -cluster plain
-//	go -C bench run ./fleet -render ../docs         # only write the page again, from the raw results
+//	go -C bench run ./fleet -render ..              # only write the pages again, from the raw results
 //	go -C bench run ./fleet -work 30ms go:plain:1 java:plain:1:100ms:10ms
 //
 // Arguments are the services of one fleet, each language:kind:callers[:pause[:round trip]]. The

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/redlatch/redlatch/bench/internal/delay"
+	"github.com/redlatch/redlatch/bench/internal/page"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
@@ -102,18 +103,18 @@ func TestPageHasEachCase(t *testing.T) {
 	require.Contains(t, all.warning(), "in 1 of")
 	require.Contains(t, all.warning(), all[0].pageTitle())
 
-	docs := t.TempDir()
+	root := t.TempDir()
 	all[len(all)-1].services[2].rate = 0.5
-	require.NoError(t, all.save(docs+"/benchmarks/fleet", method{Setting: "a machine", Failed: map[string]string{"kinds/x": "overlap"}}))
+	require.NoError(t, all.save(root+"/docs/benchmarks/fleet", method{Setting: "a machine", Failed: map[string]string{"kinds/x": "overlap"}}))
 	for range 2 {
-		require.NoError(t, render(docs, ""))
+		require.NoError(t, render(root, ""))
 	}
 	for file, once := range map[string]string{
-		"benchmarks.md":        "| round trip 10ms, work 30ms ", // it is there only as Java's worst case
-		"benchmarks/fleet.csv": "kinds/spin,as given,java:spin:4,0.00,3.00,0.10,0.00,0.00,5000,5.00,,,-work 5ms go:spin:4",
-		"benchmarks/fleet.svg": "Go with Redlatch",
+		"bench/README.md":           "| round trip 10ms, work 30ms ", // it is there only as Java's worst case
+		"docs/benchmarks/fleet.csv": "kinds/spin,as given,java:spin:4,0.00,3.00,0.10,0.00,0.00,5000,5.00,,,-work 5ms go:spin:4",
+		"docs/benchmarks/fleet.svg": "Go with Redlatch",
 	} {
-		text, err := os.ReadFile(filepath.Join(docs, file))
+		text, err := os.ReadFile(filepath.Join(root, file))
 		require.NoError(t, err)
 		require.Equal(t, 1, strings.Count(string(text), once), file)
 	}
@@ -141,18 +142,14 @@ func TestServiceThatStarvesInJavaHasNoInfiniteRatio(t *testing.T) {
 func TestPageSaysWhatWasMeasured(t *testing.T) {
 	_, all, err := load("../../docs/benchmarks/fleet")
 	require.NoError(t, err)
-	written, err := os.ReadFile("../../docs/benchmarks.md")
-	require.NoError(t, err)
-	require.Contains(t, string(written), all.pageTable(), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", all.migrationTable()+"<!-- details -->\n"+all.pageTable()))
 }
 
 func TestPageHasTheRatesOfTheFleetOnACluster(t *testing.T) {
 	_, all, err := load("../../docs/benchmarks/fleet-sharded")
 	require.NoError(t, err)
 	require.Regexp(t, `^[1-9]`, all.migrationTotals())
-	written, err := os.ReadFile("../../docs/benchmarks.md")
-	require.NoError(t, err)
-	require.Contains(t, string(written), all.migrationTotals(), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", all.migrationTotals()))
 }
 
 func TestRunGoesOnAfterACaseThatFails(t *testing.T) {
@@ -162,11 +159,11 @@ func TestRunGoesOnAfterACaseThatFails(t *testing.T) {
 		{migrationGroup, "broken", usual("java:plain:1"), true}, {migrationGroup, "sound", usual("go:plain:1"), true},
 	}}
 	require.ErrorContains(t, p.run(t.Context(), io.Discard), "migration/broken")
-	m, all, err := load(p.write + "/benchmarks/fleet")
+	m, all, err := load(p.write + "/docs/benchmarks/fleet")
 	require.NoError(t, err)
 	require.Contains(t, m.Failed, "migration/broken")
 	require.Len(t, all, 1)
-	require.FileExists(t, p.write+"/benchmarks.md")
+	require.FileExists(t, p.write+"/docs/benchmarks.md")
 }
 
 func TestRandomRequestsAreTheSameInBothLanguages(t *testing.T) {

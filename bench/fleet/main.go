@@ -22,7 +22,7 @@ type plan struct {
 	length  time.Duration
 	warmUp  time.Duration
 	cluster string
-	write   string // the folder of the documents, or empty
+	write   string // the root of the repository, or empty
 	render  string // the folder whose page is written again, or empty
 }
 
@@ -67,8 +67,8 @@ func parse(args []string, stderr io.Writer) (p plan, err error) { //nolint:gocyc
 		"how long a fleet of the groups migration and many runs; random and distant run 1.5 times as long, the others half as long")
 	flags.DurationVar(&p.warmUp, "warm-up", 10*time.Second, "how long a new JVM works before it is measured")
 	flags.StringVar(&p.cluster, "cluster", "", "use three masters, whose messages are `sharded` (SPUBLISH) or plain (PUBLISH)")
-	flags.StringVar(&p.write, "write", "", "write the raw results, their section of the page and its plot into the `folder`")
-	flags.StringVar(&p.render, "render", "", "measure nothing: write the section and the plot from the raw results in the `folder`")
+	flags.StringVar(&p.write, "write", "", "write the raw results, their section of the pages and its plot into the repository at `root`")
+	flags.StringVar(&p.render, "render", "", "measure nothing: write the section and the plot from the raw results of the repository at `root`")
 	work := flags.Duration("work", usualWork, "the length of a section, for a fleet in the arguments")
 	roundTrip := flags.Duration("round-trip", usualRoundTrip, "for a fleet in the arguments; 0 adds no delay")
 	alone := flags.Bool("alone", false, "do not run the fleet in the arguments all in Java, too")
@@ -131,7 +131,7 @@ func (p plan) run(ctx context.Context, out io.Writer) (err error) {
 			fmt.Fprintln(out, c.text())
 		}
 		if p.write != "" {
-			name := filepath.Join(p.write, "benchmarks", sectionName(p.cluster))
+			name := filepath.Join(p.write, "docs", "benchmarks", sectionName(p.cluster))
 			errs = append(errs, all.save(name, method{l.setting(), p.length, all.warning(), failed}))
 		}
 	}

@@ -38,10 +38,10 @@ var otherTitles = strings.NewReplacer(
 // sectionName is that of a run's section of the page, and of its files.
 func sectionName(cluster string) string { return strings.TrimSuffix("fleet-"+cluster, "-") }
 
-// render writes a section of the page in a folder, and its plot, from the raw results there.
+// render writes a section of the pages below a folder, and its plot, from the raw results there.
 func render(folder, cluster string) error {
 	name := "benchmarks/" + sectionName(cluster)
-	run, all, err := load(filepath.Join(folder, name))
+	run, all, err := load(filepath.Join(folder, "docs", name))
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func render(folder, cluster string) error {
 		"Cluster": cluster, "Name": name, "Setting": run.Setting, "Warning": run.Warning, "Failed": run.Failed,
 		"Work": usualWork, "RoundTrip": usualRoundTrip, "Cases": len(all), "Table": all.pageTable(),
 		"Short": lengthOf(kindsGroup, run.Length), "Long": lengthOf(randomGroup, run.Length),
-		"Totals": all.migrationTotals(),
+		"Totals": all.migrationTotals(), "Migration": all.migrationTable(), "Redisson": page.Redisson(run.Setting),
 	})
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func render(folder, cluster string) error {
 	if err := page.WriteSection(folder, sectionName(cluster), text); err != nil || cluster != "" {
 		return err
 	}
-	return all.plotMigration(filepath.Join(folder, name+".svg"))
+	return all.plotMigration(filepath.Join(folder, "docs", name+".svg"))
 }
 
 // migrationTotals lists the whole fleet's rate at each step of the move to Go.
@@ -75,17 +75,31 @@ func (all comparisons) migrationTotals() string {
 	return strings.Join(totals, ", ")
 }
 
-// pageTable has the migration, the cases with titles, and those in which a language fares worst.
+var pageColumns = []string{"case", "language", "rate", "rate, all in Java", "longest wait", "longest wait, all in Java"}
+
+// migrationTable has the steps of the move to Go.
+func (all comparisons) migrationTable() string {
+	var rows [][]string
+	for _, c := range all {
+		if c.group == migrationGroup && c.inJava != nil {
+			rows = append(rows, c.pageRows()...)
+		}
+	}
+	return table(pageColumns, rows)
+}
+
+// pageTable has the cases with titles, and those in which a language fares worst, but not the
+// migration.
 func (all comparisons) pageTable() string {
 	compared := slices.DeleteFunc(slices.Clone(all), func(c comparison) bool { return c.inJava == nil })
 	worst := compared.worstCases()
 	var rows [][]string
 	for _, c := range compared {
-		if c.group == migrationGroup || titles[c.title()] != "" || worst[c.title()] {
+		if c.group != migrationGroup && (titles[c.title()] != "" || worst[c.title()]) {
 			rows = append(rows, c.pageRows()...)
 		}
 	}
-	return table([]string{"case", "language", "rate", "rate, all in Java", "longest wait", "longest wait, all in Java"}, rows)
+	return table(pageColumns, rows)
 }
 
 // pageRows has a row for each language. They can't share one rate "all in Java", because their

@@ -13,8 +13,8 @@ import (
 //go:embed section.md.tmpl
 var sectionTemplate string
 
-// dataFile has the raw results, below the folder of the page.
-const dataFile = "benchmarks/maintenance.json"
+// dataFile has the raw results, below the root of the repository.
+const dataFile = "docs/benchmarks/maintenance.json"
 
 // procedures are the rows of the table, by their names in test/maintenance.
 var procedures = []struct{ name, title string }{
@@ -43,7 +43,7 @@ type outcome struct {
 	Stuck                      bool // a stall has lasted to the end of the run
 }
 
-// render writes this program's section of the page in a folder, from the raw results there.
+// render writes this program's section of the pages below a folder, from the raw results there.
 func render(folder string) error {
 	var r results
 	if err := page.Load(filepath.Join(folder, dataFile), &r); err != nil {

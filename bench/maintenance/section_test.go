@@ -1,10 +1,6 @@
 package main
 
 import (
-	"errors"
-	"io/fs"
-	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,17 +11,11 @@ import (
 
 func TestPageSaysWhatWasMeasured(t *testing.T) {
 	t.Parallel()
-	written, err := os.ReadFile("../../docs/" + page.File)
-	require.NoError(t, err)
 	var r results
-	if err = page.Load("../../docs/"+dataFile, &r); errors.Is(err, fs.ErrNotExist) {
-		require.NotContains(t, string(written), "<!-- begin maintenance -->", "the section has no raw results")
-		return
-	}
-	require.NoError(t, err)
+	require.NoError(t, page.Load("../../"+dataFile, &r))
 	text, err := r.section()
 	require.NoError(t, err)
-	require.Contains(t, string(written), strings.TrimSpace(text), "run make bench-page")
+	require.NoError(t, page.CheckSection("../..", text))
 }
 
 func TestTableHidesNoFailure(t *testing.T) {

@@ -23,7 +23,7 @@ type document struct {
 func documents(t *testing.T) []document {
 	t.Helper()
 	var found []document
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "interop/agent/*.md", "test/*.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "bench/*.md", "interop/agent/*.md", "test/*.md"} {
 		paths, err := filepath.Glob(filepath.Join(root, pattern))
 		require.NoError(t, err)
 		for _, path := range paths {

@@ -36,14 +36,16 @@ func SaveSVG(file string, height vg.Length, paint func(draw.Canvas)) error {
 	return os.WriteFile(file, bytes.ReplaceAll(text.Bytes(), family, fonts), 0o600)
 }
 
-// Commit is the one that is checked out. Changes in docs do not count: the benchmarks make them.
+// Commit is the one that is checked out. Changes in the documents do not count, because the
+// benchmarks make them.
 func Commit(ctx context.Context) string {
 	hash, err := exec.CommandContext(ctx, "git", "rev-parse", "--short", "HEAD").Output()
 	if err != nil {
 		return "unknown commit"
 	}
 	commit := "commit " + strings.TrimSpace(string(hash))
-	if exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs").Run() != nil {
+	diff := exec.CommandContext(ctx, "git", "diff", "--quiet", "HEAD", "--", ":/", ":(top,exclude)docs", ":(top,exclude)"+Details)
+	if diff.Run() != nil {
 		return commit + " with changes"
 	}
 	return commit

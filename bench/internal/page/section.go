@@ -1,23 +1,62 @@
 package page
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"text/template"
 )
 
-// File is the one page of all benchmarks.
-const File = "benchmarks.md"
+// The two pages, below the root of the repository.
+const (
+	Headlines = "docs/benchmarks.md" // what a user needs to choose a library
+	Details   = "bench/README.md"    // the methods, and all other tables
+)
 
-// WriteSection replaces one program's section of the page in a folder, and leaves the rest as it
+// detailsMark is the line that ends the headline of a section, and begins its details.
+const detailsMark = "<!-- details -->\n"
+
+// partsByPage splits a section. A section without the mark has only details.
+func partsByPage(text string) map[string]string {
+	if headline, details, found := strings.Cut(text, detailsMark); found {
+		return map[string]string{Headlines: headline, Details: details}
+	}
+	return map[string]string{Details: text}
+}
+
+// WriteSection replaces one program's section in the pages below root, and leaves the rest as it
 // is. A page without that section gets it at its end.
-func WriteSection(folder, name, text string) error {
-	file := filepath.Join(folder, File)
+func WriteSection(root, name, text string) (err error) {
+	for page, part := range partsByPage(text) {
+		err = errors.Join(err, writePart(filepath.Join(root, page), name, part))
+	}
+	return err
+}
+
+// CheckSection returns an error unless the pages below root have the section.
+func CheckSection(root, text string) error {
+	for page, part := range partsByPage(text) {
+		written, err := os.ReadFile(filepath.Join(root, page))
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(string(written), strings.TrimSpace(part)) {
+			return fmt.Errorf("run make bench-page, because %s lacks this text:\n%s", page, part)
+		}
+	}
+	return nil
+}
+
+func writePart(file, name, text string) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o750); err != nil {
+		return err
+	}
 	old, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -30,6 +69,11 @@ func WriteSection(folder, name, text string) error {
 	}
 	return os.WriteFile(file, []byte(before+begin+"\n"+strings.TrimSpace(text)+"\n\n"+end+after), 0o600)
 }
+
+var redissonRelease = regexp.MustCompile(`Redisson \d[^, ]*`)
+
+// Redisson returns that name, with the release if the recorded setting of a run has one.
+func Redisson(setting string) string { return cmp.Or(redissonRelease.FindString(setting), "Redisson") }
 
 // Fill executes a template.
 func Fill(source string, functions template.FuncMap, data any) (string, error) {
