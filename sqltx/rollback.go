@@ -16,26 +16,29 @@ const gracePeriod = 100 * time.Millisecond
 type rollbackWatch struct {
 	ctx          context.Context
 	rollBack     func() error  // rolls back once, and then repeats the result
+	interrupt    func()        // makes the database roll back once, although the work still runs
 	unwatch      func() bool   // true if the watcher will never run
 	workReturned chan struct{} // closed when the work has returned
 	watcherDone  chan struct{} // closed when the watcher has run
+	exclusive    bool          // rollBack must not run beside the work
 	cancelled    bool
 }
 
 // watchForRollback arranges to roll tx back when ctx, the context of the work, ends. The caller
 // must call finish.
 func watchForRollback(ctx context.Context, tx interface{ Rollback() error }) *rollbackWatch {
-	r := &rollbackWatch{ctx: ctx, rollBack: sync.OnceValue(tx.Rollback), workReturned: make(chan struct{}), watcherDone: make(chan struct{})}
+	r := &rollbackWatch{ctx: ctx, workReturned: make(chan struct{}), watcherDone: make(chan struct{})}
+	r.rollBack = sync.OnceValue(func() error { return <-inBackground(tx.Rollback) })
+	r.interrupt = func() { _ = r.rollBack() } // finish reads the result
+	if interrupter, ok := tx.(Interrupter); ok {
+		r.interrupt, r.exclusive = sync.OnceFunc(interrupter.Interrupt), true
+	}
 	r.unwatch = context.AfterFunc(ctx, func() {
 		defer close(r.watcherDone)
 		select {
 		case <-r.workReturned:
 		case <-time.After(gracePeriod):
-			if interrupter, ok := tx.(Interrupter); ok {
-				interrupter.Interrupt()
-			} else {
-				_ = r.rollBack() // finish reads the result
-			}
+			r.interrupt()
 		}
 	})
 	return r
@@ -49,8 +52,9 @@ func (r *rollbackWatch) cancelForCommit() bool {
 }
 
 // finish rolls back after the work has returned, and returns the driver's error. It returns nil if
-// the rollback was cancelled.
-func (r *rollbackWatch) finish() error {
+// the rollback was cancelled. leftBehind is nil unless a Join still uses the transaction, and is
+// closed when that Join has returned.
+func (r *rollbackWatch) finish(leftBehind <-chan struct{}) error {
 	if r.cancelled {
 		return nil
 	}
@@ -58,6 +62,10 @@ func (r *rollbackWatch) finish() error {
 	return awaitBriefly(inBackground(func() error {
 		if !r.unwatch() {
 			<-r.watcherDone
+		}
+		if leftBehind != nil && r.exclusive {
+			r.interrupt()
+			<-leftBehind
 		}
 		return r.rollBack()
 	}))

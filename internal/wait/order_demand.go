@@ -51,6 +51,7 @@ type demand struct {
 	lostEver  uint64        // counts like episode.lost, but is never reset
 	episode
 	turnover
+	stall stall
 }
 
 // episode describes a period in which calls fail at a lock. The zero value means that none do.

@@ -123,7 +123,7 @@ func (s *Section) recordLengthLocked(end time.Time) (tooLate bool) {
 	}
 	length := max(end.Sub(s.timing.granted), time.Microsecond)
 	cutOff := s.wasCutOff(end)
-	if s.demands.mayShed() && d.sheds && d.cutOff && d.lost > 0 && !cutOff {
+	if s.demands.mayShed() && d.sheds && d.cutOff && d.lost > 0 && !cutOff && !d.stall.lasts(s.demands.session.Now()) {
 		// Early in an episode, the estimate is still too low.
 		s.demands.logLocked(s.lock.Name, "waiters that can't finish in time leave its queue",
 			"hold", max(d.holdTime, length).Round(time.Microsecond))

@@ -31,7 +31,7 @@ var transactionRules = []rule{
 	},
 	{
 		"sqltx: a nested call is refused", "sqltx/db.go",
-		"case intx.Active(ctx):", "case !OUT && intx.Active(ctx):",
+		"if intx.Active(ctx) {", "if !OUT && intx.Active(ctx) {",
 	},
 }
 
