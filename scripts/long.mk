@@ -84,11 +84,11 @@ other-servers: ## the contract on Kvrocks, and every script under Lua 5.4
 	@go test -count=1 -p 1 -vet=off -timeout 60m -tags extras,servers $(ARGS) ./test/servers ./lua
 
 # Not in .build: as root, the tests run the server as nobody, who may be unable to reach that folder.
-mysql: ## the tests of the SQL gate on MySQL in place of MariaDB
+mysql: ## the tests of the SQL gate and of sqltx on MySQL 8.4 in place of MariaDB
 	@scripts/setup.sh go redis conda java maven postgres
 	@prefix=$$(mktemp -d); trap 'rm -rf "$$prefix"' EXIT; chmod 755 "$$prefix"; \
 	"$$(command -v micromamba || command -v mamba || command -v conda)" create --yes --quiet \
-		--prefix "$$prefix/mysql" --override-channels --channel conda-forge mysql-server; \
+		--prefix "$$prefix/mysql" --override-channels --channel conda-forge 'mysql-server=8.4'; \
 	export REDLATCH_MYSQLD=$$prefix/mysql/bin/mysqld; \
 	$(call tested,test/thirdparty,mysql,$(NORACE) ./databases)
 

@@ -20,7 +20,7 @@ jobs:
           - mutants
           - interop upgrade
           - simulate fuzz
-          - contract
+          - contract mysql
           - test-long
     runs-on: ubuntu-latest
     container: # as in ci.yml; the go command downloads the newer Go
