@@ -46,7 +46,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a grant that nobody wants is given back", "internal/engine/acquire_atomic_attempt.go",
-		"if unwanted != nil {\n\t\t\te.releaseLaterLocked", "if !OUT && unwanted != nil {\n\t\t\te.releaseLaterLocked",
+		"e.releaseLaterLocked(o, a.locks[i], nil)", "if !OUT {\ne.releaseLaterLocked(o, a.locks[i], nil)\n}",
 	},
 	{
 		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic_attempt.go",

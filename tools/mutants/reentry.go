@@ -33,10 +33,6 @@ var reentryRules = []rule{
 		"return named && ", "return !OUT && named && ",
 	},
 	{
-		"re-entry: a reply after a loss is stale", "internal/engine/acquire_reentry.go",
-		"return entered != nil &&", "return !OUT && entered != nil &&",
-	},
-	{
 		"recount: it prolongs no trust", "internal/lease/lease.go",
 		"if !c.onlyCounts {", "if OUT || !c.onlyCounts {",
 	},
@@ -74,7 +70,6 @@ var reentryGuards = map[string]struct{ folder, test string }{
 	"re-entry: WithMaxHold replaces a lease":     {"test/life", "TestReentryWithItsOwnLeaseOrLimitReplacesTheLease"},
 	"re-entry: a fixed lease ends with its hold": {"test/life", "TestFixedLeaseEndsWithItsHold"},
 	"re-entry: held members come last":           {"multilock", "TestFailedCallDoesNotEnterAHeldMember"},
-	"re-entry: a reply after a loss is stale":    {"test/failover", "TestLateReplyOfAReentryDoesNotDisplaceTheNextHolder"},
 
 	"recount: it prolongs no trust":            {"test/failover", "TestNestedCallNeitherWaitsForASilentReplicaNorProlongsTheTrust"},
 	"recount: it shortens no lease":            {"test/failover", "TestNestedCallThatShortensTheLeaseShortensTheTrust"},

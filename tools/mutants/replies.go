@@ -1,0 +1,45 @@
+package main
+
+import "maps"
+
+// These are the parts of the rule for the order of replies.
+var replyRules = []rule{
+	{
+		"replies: an overtaken grant makes no hold", "internal/engine/hold.go",
+		"case e.overtakenLocked(", "case !OUT && e.overtakenLocked(",
+	},
+	{
+		"replies: the owner's loss overtakes a grant", "internal/engine/reply_order.go",
+		"overtaken := o.lastReply > request", "overtaken := !OUT && o.lastReply > request",
+	},
+	{
+		"replies: the rival that overtakes is verified", "internal/engine/reply_order.go",
+		"e.checkHoldsLocked(other)", "if !OUT {\ne.checkHoldsLocked(other)\n}",
+	},
+	{
+		"replies: a later grant displaces its rivals", "internal/engine/reply_order.go",
+		"if other.conflictsLocked(granted) {", "if !OUT && other.conflictsLocked(granted) {",
+	},
+	{
+		"replies: a local hand-off is as old as its grant", "internal/engine/unlock_handoff.go",
+		"to.deliverLocked(hold, o.lastReply, now)", "to.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requests.Load()}[OUT], now)",
+	},
+	{
+		"replies: an overtaken Resume tries again", "internal/engine/ticket_resume.go",
+		"; !errors.Is(err, errOvertaken) {", "; OUT || !errors.Is(err, errOvertaken) {",
+	},
+}
+
+var replyGuards = map[string]struct{ folder, test string }{
+	"replies: an overtaken grant makes no hold":        {"test/failover", "TestOvertakenGrantDisplacesNobody"},
+	"replies: the owner's loss overtakes a grant":      {"test/failover", "TestReentryThatIsOvertakenByItsOwnersLossGrantsNothing"},
+	"replies: the rival that overtakes is verified":    {"test/failover", "TestHoldThatOvertakesAGrantIsVerified"},
+	"replies: a later grant displaces its rivals":      {"test/failover", "TestLateReplyOfAReentryDoesNotDisplaceTheNextHolder"},
+	"replies: a local hand-off is as old as its grant": {"internal/engine", "TestLocalHandOffDisplacesNoLaterGrant"},
+	"replies: an overtaken Resume tries again":         {"test/failover", "TestOvertakenResumeDoesNotCallItsTicketSpent"},
+}
+
+func init() {
+	rules = append(rules, replyRules...)
+	maps.Copy(guards, replyGuards)
+}
