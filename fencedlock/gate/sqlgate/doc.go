@@ -94,10 +94,13 @@
 //
 // # Databases
 //
-// SQLite, PostgreSQL, MySQL with MariaDB, and databases that speak as they do. The key column must
-// be unique. With MySQL the driver may count the rows found or the rows changed (go-sql-driver's
-// clientFoundRows): when it counts the rows changed, a second write of equal values costs three
-// more statements.
+// The tests run on SQLite, PostgreSQL, MariaDB and MySQL 8.4, with modernc.org/sqlite, pgx and
+// go-sql-driver. We have not run databases that speak as these do, such as libSQL, CockroachDB,
+// TiDB and Vitess, nor the driver lib/pq.
+//
+// The key column must be unique. With MySQL the driver may count the rows found or the rows changed
+// (go-sql-driver's clientFoundRows): when it counts the rows changed, a second write of equal
+// values costs three more statements.
 //
 // The fence column must be a 64-bit integer that is not null, because tokens have 16 digits. A
 // DECIMAL(19) works too. With a shorter integer, a floating-point number or a text, each call
@@ -105,6 +108,28 @@
 // on MySQL write only to a row whose fence has as many digits as the token. They first raise a
 // shorter fence to the smallest such number. That costs three more statements, once for each row,
 // and triggers see that write. Outside a transaction, a call that then fails leaves that fence.
+//
+// # Several rows
+//
+// AdmitAll and package sqltx admit up to 1024 rows of a table together, with about the statements
+// of one row. The rows are locked in the order of their locks' names. If a row is missing or stale,
+// or if the database refuses the statement, as some views do, single statements decide.
+//
+//   - On PostgreSQL, a savepoint surrounds a gate's statement until the database has accepted one.
+//   - On MySQL, the key needs a unique index of its own, and the gate must be able to read the
+//     table's definition. Otherwise, and for a view, each row takes its own statement. New rows or
+//     equal tokens cost two more statements.
+//   - On SQLite, which has no round trips, each row takes its own statement.
+//
+// # Automatic timestamps on MySQL
+//
+// Admit keeps each column with ON UPDATE CURRENT_TIMESTAMP as it is. Update with values moves such
+// a column, and so do AdmitOrInsert and AdmitAll, so that old fences can be found by their time.
+//
+// A gate finds these columns with one SHOW CREATE TABLE. So Admit still moves a timestamp in these
+// cases: the table is a view; the user lacks a right to the whole table, or the right to update
+// that column; the row has a zero date that strict mode refuses; or the column was added after the
+// gate's first call.
 //
 // [transactions]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md
 package sqlgate
