@@ -145,7 +145,7 @@ func companionsOf(name string) []string {
 	companions := []string{config.Suffixed(name, owner+":"+config.ReadTimeoutSuffix) + ":1"}
 	for _, prefix := range []string{
 		config.ChannelPrefix, config.RWChannelPrefix, config.QueuePrefix, config.TimeoutPrefix, config.TokenPrefix,
-		config.UnlockLatchPrefix,
+		config.AlivePrefix, config.UnlockLatchPrefix,
 	} {
 		companions = append(companions, config.Prefixed(prefix, name), config.Prefixed(prefix, name)+":"+owner)
 	}

@@ -15,6 +15,7 @@ const (
 	name     = "order:1001"
 	queue    = "redisson_lock_queue:{order:1001}"
 	timeouts = "redisson_lock_timeout:{order:1001}"
+	alive    = "redisson_lock_alive:{order:1001}"
 	channel  = "redisson_lock__channel:{order:1001}"
 )
 
