@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -32,19 +34,62 @@ func (m *matrix) document() string {
 		"[one behaviour](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or the reverse.\n"+
 		"An older release has fewer checks where it lacks a feature. Numbers in brackets refer to the\n"+
 		"[known differences](#known-differences). The results are those of `make matrix` at commit %s.\n\n",
-		strings.Join(m.distinct(func(c *cell) string { return c.Commit }), ", "))
+		strings.Join(m.commits(), ", "))
 	topologies := m.distinct(func(c *cell) string { return c.Topology })
 	fmt.Fprintf(&b, "| Redisson | %s |\n| --- |%s\n", strings.Join(topologies, " | "), strings.Repeat(" --- |", len(topologies)))
+	rows := m.keptRows()
 	for _, redisson := range m.distinct(func(c *cell) string { return c.Redisson }) {
-		b.WriteString("| " + redisson + " |")
+		rows[redisson] = "| " + redisson + " |"
 		for _, topology := range topologies {
-			b.WriteString(" " + m.results(redisson, topology) + " |")
+			rows[redisson] += " " + m.results(redisson, topology) + " |"
 		}
-		b.WriteString("\n")
+	}
+	for _, redisson := range slices.SortedFunc(maps.Keys(rows), newestFirst) {
+		b.WriteString(rows[redisson] + "\n")
 	}
 	m.describeFailures(&b)
 	describeDifferences(&b)
 	return b.String()
+}
+
+var (
+	rowOfRelease  = regexp.MustCompile(`(?m)^\| (\d[\d.]+) \|.*$`)
+	listOfCommits = regexp.MustCompile(`at commit (.*)\.\n`)
+)
+
+// keptRows are the former document's rows for the releases that have not run, by release.
+func (m *matrix) keptRows() map[string]string {
+	rows := make(map[string]string)
+	for _, row := range rowOfRelease.FindAllStringSubmatch(string(m.former), -1) {
+		if !slices.ContainsFunc(m.cells, func(c *cell) bool { return c.Redisson == row[1] }) {
+			rows[row[1]] = row[0]
+		}
+	}
+	return rows
+}
+
+// commits are those at which the document's rows were measured.
+func (m *matrix) commits() []string {
+	commits := m.distinct(func(c *cell) string { return c.Commit })
+	if former := listOfCommits.FindSubmatch(m.former); former != nil && len(m.keptRows()) > 0 {
+		for commit := range strings.SplitSeq(string(former[1]), ", ") {
+			if !slices.Contains(commits, commit) {
+				commits = append(commits, commit)
+			}
+		}
+	}
+	return commits
+}
+
+func newestFirst(a, b string) int {
+	switch {
+	case older(b, a):
+		return -1
+	case older(a, b):
+		return 1
+	default:
+		return 0
+	}
 }
 
 // distinct are the values of a field, in the order of the cells.

@@ -96,6 +96,7 @@ func older(release, than string) bool {
 }
 
 // The comparison of random programs allows for "leases" and "read side", so no check shows them.
+// Add a new difference at the end, because rows that -keep leaves refer to these by number.
 var differences = []*difference{
 	{
 		name: "fenced",
@@ -136,6 +137,7 @@ var differences = []*difference{
 	},
 	{
 		name:       "leases",
+		before:     "4.9.0",
 		what:       "An acquisition without a lease can inherit the lease of an earlier one.",
 		reason:     "Threads share the lease of an `RLock` object until a full or failed release (details differ before 3.45.0).",
 		workaround: "In Java, do not mix calls with and without a lease on one object. Go is not affected.",
@@ -219,5 +221,16 @@ var differences = []*difference{
 		name: "several wake-ups", untried: true, from: "3.23.4", before: "3.51.0",
 		what:       "A thread that waits for n expiring permits asks again only after n messages. If n is at most 16, Go sends them within 0.25 s.",
 		workaround: "For more, give permits a lease that Java can wait for, or upgrade Java.",
+	},
+	{
+		name: "fair deadlines", untried: true, before: "4.9.0",
+		what:       "A frozen waiter can block a fair lock for 5 minutes, and waiters can lose their places during a hold that is longer than that.",
+		reason:     "Redisson neither renews a waiter's deadline, nor reads the deadlines that others renew.",
+		workaround: "Limit the waits, or upgrade Java.",
+	},
+	{
+		name: "read leases", untried: true, before: "4.9.0",
+		what:       "A Java reader cuts the TTL of the whole lock to its `lockWatchdogTimeout`, so a longer read lease ends early if that reader dies.",
+		workaround: "Keep Go's read leases within that timeout, or upgrade Java.",
 	},
 }

@@ -13,6 +13,8 @@
 // that failed. -render writes the document again from them. With -resume, a run leaves out the
 // cells that have passed on the same commit.
 //
+// With -keep, the document keeps its rows for the releases of Redisson that this run leaves out.
+//
 // With -for, no cell begins after that time, and the document says which did not run.
 package main
 
@@ -33,7 +35,7 @@ import (
 )
 
 const (
-	allRedissons  = "4.8.0,4.7.0,4.3.0,4.0.0,3.52.0,3.45.0,3.24.3,3.16.8"
+	allRedissons  = "4.9.0,4.8.0,4.7.0,4.3.0,4.0.0,3.52.0,3.45.0,3.24.3,3.16.8"
 	allServers    = "7.0.15,8.8.0,valkey-9.1.0,6.2.5"
 	allTopologies = "single,cluster,sentinel"
 
@@ -52,6 +54,7 @@ func run() (code int) {
 	grid := flag.Bool("all", false, "run each release on each server in each topology")
 	parallel := flag.Int("parallel", 2, "how many cells run side by side")
 	render := flag.Bool("render", false, "run nothing: write the document from the results of the last run")
+	keep := flag.Bool("keep", false, "keep the rows that the document has for other releases of Redisson")
 	flag.Parse()
 	if *parallel < 1 || flag.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "matrix: -parallel is at least 1, and lists have commas between their names")
@@ -68,6 +71,12 @@ func run() (code int) {
 		m.until = time.Now().Add(*limit)
 	}
 	var err error
+	if *keep {
+		if m.former, err = os.ReadFile(*out); err != nil {
+			fmt.Fprintln(os.Stderr, "matrix: -keep needs the document in -out:", err)
+			return 2
+		}
+	}
 	if *render {
 		m.cells, err = m.load()
 	} else {
@@ -102,6 +111,7 @@ type matrix struct {
 	until    time.Time // zero: no end
 	file     string    // keeps the cells between runs
 	resume   bool      // leave out what has passed before
+	former   []byte    // the document whose other rows are kept; nil: none
 
 	mu    sync.Mutex
 	cells []*cell // guarded by mu while cells run
