@@ -16,7 +16,7 @@
   <packaging>jar</packaging>
 
   <properties>
-    <redisson.version>4.8.0</redisson.version>
+    <redisson.version>4.9.0</redisson.version>
     <slf4j.version>2.0.17</slf4j.version>
     <gson.version>2.13.2</gson.version>
     <mariadb.version>3.5.11</mariadb.version>
@@ -72,22 +72,19 @@
   </dependencies>
 
   <profiles>
-    <!-- Redisson 4 leaves Jackson to the application. These are the releases that 4.8.0 was built with. -->
+    <!-- Redisson 4 leaves Jackson to the application. These are the releases that 4.9.0 was built with. -->
     <profile>
       <id>jackson</id>
-      <activation>
-        <property><name>redisson.version</name><value>4.8.0</value></property>
-      </activation>
       <dependencies>
         <dependency>
           <groupId>com.fasterxml.jackson.core</groupId>
           <artifactId>jackson-databind</artifactId>
-          <version>2.22.1</version>
+          <version>2.22.4</version>
         </dependency>
         <dependency>
           <groupId>tools.jackson.core</groupId>
           <artifactId>jackson-databind</artifactId>
-          <version>3.2.1</version>
+          <version>3.2.4</version>
         </dependency>
       </dependencies>
     </profile>

@@ -36,7 +36,7 @@ var releases = []release{
 	{boot: "2.7.18", starter: "3.17.7", keys: "spring.redis.", tlsKey: "ssl", plainNodes: true},
 	{boot: "3.0.13", starter: "3.21.3", keys: "spring.data.redis.", tlsKey: "ssl", plainNodes: true},
 	{boot: "3.5.16", starter: "3.52.0", keys: "spring.data.redis.", tlsKey: "ssl.enabled"},
-	{boot: "4.1.3", starter: "4.8.0", keys: "spring.data.redis.", tlsKey: "ssl.enabled", prefixMapper: true},
+	{boot: "4.1.3", starter: "4.9.0", keys: "spring.data.redis.", tlsKey: "ssl.enabled", prefixMapper: true},
 }
 
 type service struct {

@@ -16,7 +16,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <boot>4.1.3</boot>
-    <starter>4.8.0</starter>
+    <starter>4.9.0</starter>
   </properties>
 
   <dependencyManagement>
