@@ -13,7 +13,7 @@ import (
 // UUID is a java.util.UUID, as its text of 36 characters in upper or lower case:
 // codec.UUID(id.String()). Any other text is an error. So are [Jackson] and [Jackson3], whose bytes
 // depend on the release of Redisson: use [UUIDBefore42] or [UUIDSince42] there. Go encodes a UUID
-// as Redisson 3.27 to 4.8 does.
+// as Redisson 3.27 to 4.9 does.
 type UUID string
 
 // UUIDBefore42 is a [UUID] of a service on a Redisson before 4.2.

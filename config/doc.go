@@ -31,7 +31,7 @@
 //
 // # Defaults and checks
 //
-// A zero field means its default, which is the same as in Redisson 4.8.0. To turn a setting off,
+// A zero field means its default, which is the same as in Redisson 4.9.0. To turn a setting off,
 // use NoRetry, NoLinger, NoDNSMonitoring, NoHandOff or SyncedSlavesOff. Config.WithDefaults checks
 // all ranges. It reports all faults at once and corrects none. Some ranges are narrower than
 // Redisson's, to find wrong units, such as a timeout of 3 ns instead of 3 s. For that reason, the

@@ -3,7 +3,7 @@ package config
 import "strings"
 
 // PrefixMapper returns a Config.NameMapper that puts prefix before each name, unless the name
-// starts with it already. Redisson 4.8's PrefixNameMapper does the same. Many custom Java mappers
+// starts with it already. Redisson 4.9's PrefixNameMapper does the same. Many custom Java mappers
 // always add the prefix; to match such a mapper, write your own function.
 func PrefixMapper(prefix string) func(name string) string {
 	return func(name string) string {
