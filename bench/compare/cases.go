@@ -24,6 +24,8 @@ type comparison struct {
 	replicated bool
 	// distant: a proxy makes each round trip as long as roundTrip, also that to the replica.
 	distant bool
+	// sql is the database of a whole write, which is as distant as Redis; nil for other work.
+	sql *sqlStack
 	// computing is the number of goroutines that compete with the library for one processor.
 	computing int
 	// rounds is the highest number of rounds; 0 is no limit.
@@ -57,7 +59,7 @@ func requestsInGo(l *libraries.Library) libraries.Opener {
 }
 
 // comparisons are all, in the order of the report.
-var comparisons = []*comparison{
+var comparisons = append([]*comparison{
 	{
 		name: "requests of 1 caller", title: "1 caller", table: "requests", code: "free",
 		open: requests, load: libraries.Load{Callers: 1},
@@ -119,7 +121,7 @@ var comparisons = []*comparison{
 	freeSets(2), freeSets(20),
 	busySets(2, 1000, "accounts", 1), busySets(2, 20, "accounts", 1), busySets(20, 1000, "articles", 1),
 	busySets(2, 20, "accounts", 16), busySets(20, 1000, "articles", 16),
-}
+}, wholeWrites()...)
 
 // setsName begins the names of the comparisons that lock several names at once.
 const setsName = "sets of "

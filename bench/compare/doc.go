@@ -19,6 +19,11 @@
 //
 //	go -C bench run ./compare -cases nested,transfer
 //
+// Whole writes to PostgreSQL and MariaDB take 3 minutes. The second command records only them:
+//
+//	go -C bench run ./compare -cases "order on MariaDB"
+//	make bench ARGS="-add -cases writes"
+//
 // In a peak and in a flash sale, requests arrive faster than they can be served:
 //
 //	go -C bench run ./compare -cases overload

@@ -13,10 +13,14 @@ import (
 
 	"github.com/redlatch/redlatch/bench/internal/libraries"
 	"github.com/redlatch/redlatch/bench/internal/page"
+	"github.com/redlatch/redlatch/bench/internal/writes"
 )
 
 //go:embed benchmarks.md.tmpl
 var pageTemplate string
+
+//go:embed writes.md.tmpl
+var writesTemplate string
 
 // dataFile has the raw results, below the root of the repository.
 const dataFile = "docs/benchmarks.json"
@@ -37,19 +41,22 @@ func render(folder string) error {
 	return errors.Join(r.renderStart(folder), r.renderOverloads(folder))
 }
 
-func (r report) document() (string, error) { return page.Fill(pageTemplate, functions, r) }
+func (r report) document() (string, error) {
+	return page.Fill(pageTemplate+writesTemplate, functions, r)
+}
 
 // tableRow is a result with its title on the page.
 type tableRow struct {
 	Title  string
 	Result result
+	Hot    bool // all callers draw the same name
 }
 
 // rows are those of one table that the report has results for.
 func (r report) rows(table string) (rows []tableRow) {
 	for _, c := range comparisons {
 		if measured := r.comparison(c.name); cmp.Or(c.table, "shared") == table && len(measured.Entries) > 0 {
-			rows = append(rows, tableRow{c.title + r.mark(measured.Apart), measured})
+			rows = append(rows, tableRow{c.title + r.mark(measured.Apart), measured, c.load.Among == 1})
 		}
 	}
 	return rows
@@ -135,7 +142,15 @@ var functions = template.FuncMap{
 		}
 		return longest
 	},
-	"redisson": report.redissonOf,
+	"orderRows":  func() int { return orderRows },
+	"hotClients": func() int { return hotClients },
+	"hotCallers": func() int { return hotCallers },
+	"articles":   func() int { return writes.Articles },
+	"patience":   libraries.RueidislockPatience.String,
+	"write":      writeCell,
+	"databases":  report.databaseVersions,
+	"join":       strings.Join,
+	"redisson":   report.redissonOf,
 	"marked": func(rows []tableRow) bool {
 		return slices.ContainsFunc(rows, func(row tableRow) bool { return row.Result.Apart != nil })
 	},

@@ -34,9 +34,10 @@ type renewal struct {
 
 // result is a comparison. The others are compared with its first entry.
 type result struct {
-	Name    string
-	Apart   *runOfPart `json:",omitempty"` // nil: it is of the report's own run
-	Entries []entry
+	Name     string
+	Apart    *runOfPart `json:",omitempty"` // nil: it is of the report's own run
+	Database string     `json:",omitempty"` // with its version; only of a whole write
+	Entries  []entry
 }
 
 // entry is a library in a comparison. The keys are the names of the figures.
@@ -129,6 +130,7 @@ func (r report) with(earlier report) report {
 		} else if before.Apart != nil {
 			before = result{} // one row has one commit
 		}
+		m.Database = cmp.Or(r.comparison(c.name).Database, before.Database)
 		for _, l := range r.Machine.Libraries {
 			e := r.comparison(c.name).of(l.Name)
 			if e == nil {

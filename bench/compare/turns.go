@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch/bench/internal/delay"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
+	"github.com/redlatch/redlatch/bench/internal/writes"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -67,15 +68,23 @@ func within(ctx context.Context, limit time.Duration, call func(context.Context)
 	}
 }
 
-// servers are a Redis alone, and one with a replica.
-type servers struct{ single, master, replica *redistest.Server }
+// servers are a Redis alone, one with a replica, and the databases that the run needs.
+type servers struct {
+	single, master, replica *redistest.Server
+	databases               databases
+}
 
 // of says which server a comparison needs, and where the libraries find it.
 func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 	if c.replicated {
 		return s.master, libraries.Servers{Master: s.master.Addr(), Replica: s.replica.Addr()}
 	}
-	return s.single, libraries.Servers{Master: s.single.Addr()}
+	addresses := libraries.Servers{Master: s.single.Addr()}
+	if c.sql != nil {
+		database := s.databases[c.sql.dialect]
+		addresses.SQL = writes.Target{Database: database, Driver: c.sql.driver, Address: database.Address()}
+	}
+	return s.single, addresses
 }
 
 // measure lets the libraries do the work in short turns. So other work on the machine slows all of
@@ -92,6 +101,14 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished [
 	}
 	defer proxy.Close()
 	addresses.Master = proxy.Address
+	if c.sql != nil {
+		toDatabase, err := delay.SpawnForDatabase(ctx, addresses.SQL.Address, server.Addr(), roundTrip)
+		if err != nil {
+			return nil, err
+		}
+		defer toDatabase.Close()
+		addresses.SQL.Address = toDatabase.Address
+	}
 	if c.replicated {
 		defer func() { err = errors.Join(err, s.replicateFrom(ctx, s.master.Addr())) }()
 		if err := s.replicateFrom(ctx, proxy.Address); err != nil {

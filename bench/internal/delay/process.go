@@ -15,6 +15,7 @@ import (
 // These tell a process that it is a proxy.
 const (
 	serverEnv    = "REDLATCH_BENCH_PROXY"
+	redisEnv     = "REDLATCH_BENCH_REDIS"
 	roundTripEnv = "REDLATCH_BENCH_ROUND_TRIP"
 	scriptsEnv   = "REDLATCH_BENCH_SCRIPTS"
 )
@@ -29,12 +30,22 @@ type Process struct {
 // Spawn starts a proxy that makes each round trip to a server so long. It limits the server to so
 // many scripts a second, unless that is 0.
 func Spawn(ctx context.Context, server string, roundTrip time.Duration, scripts int) (*Process, error) {
+	return spawn(ctx, server, server, roundTrip, scripts)
+}
+
+// SpawnForDatabase is Spawn for a server that answers no PING. The proxy measures its own overhead
+// with a Redis on the same machine.
+func SpawnForDatabase(ctx context.Context, server, redis string, roundTrip time.Duration) (*Process, error) {
+	return spawn(ctx, server, redis, roundTrip, 0)
+}
+
+func spawn(ctx context.Context, server, redis string, roundTrip time.Duration, scripts int) (*Process, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	p := &Process{command: exec.CommandContext(context.WithoutCancel(ctx), program)} //nolint:gosec // it is this very program
-	p.command.Env = append(os.Environ(), serverEnv+"="+server, roundTripEnv+"="+roundTrip.String(),
+	p.command.Env = append(os.Environ(), serverEnv+"="+server, redisEnv+"="+redis, roundTripEnv+"="+roundTrip.String(),
 		scriptsEnv+"="+strconv.Itoa(scripts), "GOMAXPROCS=64")
 	p.command.Stderr = os.Stderr
 	p.stdin, err = p.command.StdinPipe()
@@ -86,7 +97,7 @@ func serve(ctx context.Context, server string) error {
 	if err != nil {
 		return err
 	}
-	overhead, err := Overhead(ctx, server)
+	overhead, err := Overhead(ctx, os.Getenv(redisEnv))
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/redlatch/redlatch/bench/internal/jvm"
+	"github.com/redlatch/redlatch/bench/internal/writes"
 )
 
 // Library is a lock library, or a floor.
@@ -41,6 +42,8 @@ type Library struct {
 	// Transfers has callers that take two free fenced locks, and read both tokens. Nil: the library
 	// has no tokens.
 	Transfers Opener
+	// Writes has callers that change rows of Servers.SQL under locks. Nil: it is not measured.
+	Writes Opener
 	// Permits has callers that share a semaphore. Nil: the library has none.
 	Permits Opener
 	// Service handles the requests of an overload. Nil: it is not measured.
@@ -58,6 +61,8 @@ type Opener func(ctx context.Context, s Servers, clients int) (Client, error)
 type Servers struct {
 	Master  string
 	Replica string // must have each lock before its owner gets it; empty: there is none
+
+	SQL writes.Target // for Library.Writes
 }
 
 // Client is a library that is connected to servers.
@@ -70,8 +75,8 @@ type Client interface {
 // All are the libraries, in the order of the report. Redisson runs in java.
 func All(java *jvm.Lazy) []*Library {
 	return []*Library{
-		rueidisFloor, redlatchLibrary, shedWhenSlowLibrary, redissonLibrary(java),
-		redsyncLibrary, redislockLibrary, rueidislockLibrary,
+		rueidisFloor, redlatchLibrary, shedWhenSlowLibrary, inTableLibrary, redissonLibrary(java),
+		redsyncLibrary, redislockLibrary, rueidislockLibrary, forUpdateLibrary,
 	}
 }
 

@@ -44,6 +44,7 @@ var rueidislockLibrary = &Library{
 	About:    "rueidislock, with one key for each lock, NoLoopTracking, and 3 s for a request",
 	Module:   "github.com/redis/rueidis",
 	Requests: requests(rueidislockService),
+	Writes:   writersOf(rueidislockWriter),
 	Job:      rueidislockJob,
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/sqltx"
 )
 
 var redlatchLibrary = &Library{
@@ -24,6 +25,7 @@ var redlatchLibrary = &Library{
 
 	Nested:    redlatchSections(nestedSection),
 	Transfers: redlatchSections(transferSection),
+	Writes:    writersOf(redlatchWriter(sqltx.InRows[int64], "lock:stock:", "stock")),
 	Footprint: redlatchFootprint,
 }
 
