@@ -6,7 +6,7 @@
 //	make bench-fleet                                # all cases; writes the pages
 //	go -C bench run ./fleet -cases migration,many   # those with one of the words in their titles
 //	go -C bench run ./fleet -cluster sharded        # on three masters; or: -cluster plain
-//	go -C bench run ./fleet -render ..              # only write the pages again, from the raw results
+//	go -C bench run ./fleet -render ..              # only write the pages, from the raw results
 //	go -C bench run ./fleet -work 30ms go:plain:1 java:plain:1:100ms:10ms
 //
 // Arguments are the services of one fleet, each language:kind:callers[:pause[:round trip]]. The
