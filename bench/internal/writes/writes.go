@@ -46,8 +46,8 @@ func Start(ctx context.Context, dialect sqlgate.Dialect) (d Database, err error)
 	}
 	d.Version = d.Name + " " + strings.FieldsFunc(version, func(r rune) bool { return r == ' ' || r == '-' })[0]
 	stock, fences := make([]string, Articles), make([]string, Articles)
-	for key := range Articles {
-		stock[key] = fmt.Sprintf("(%d, %d, 0)", key, pieces)
+	for key := range Articles { // each fence is as after an earlier write
+		stock[key] = fmt.Sprintf("(%d, %d, 1)", key, pieces)
 		fences[key] = fmt.Sprintf("('%s%d', 1)", FencePrefix, key)
 	}
 	for _, statement := range []string{
