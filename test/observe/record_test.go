@@ -262,6 +262,7 @@ func TestFailedWriteAndDeletionAreRepeated(t *testing.T) {
 	for name, fault := range map[string]redistest.Action{
 		"cut":     redistest.CutRequest(),
 		"loading": redistest.AnswerError("LOADING Redis is loading the dataset in memory"),
+		"full":    redistest.AnswerError(outOfMemory),
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
@@ -290,7 +291,6 @@ func TestRefusedRecordCostsNoHoldAndNoCall(t *testing.T) {
 	t.Parallel()
 	for _, refusal := range []string{
 		"NOPERM User tenant has no permissions to run the 'set' command",
-		"OOM command not allowed when used memory > 'maxmemory'.",
 		"ERR unknown command 'SET'",
 	} {
 		t.Run(strings.Fields(refusal)[0], func(t *testing.T) {
