@@ -2,6 +2,7 @@ package failover_test
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 const withoutReplica, withReplicaAgain = "locks are granted without a replica", "a replica confirms locks again"
@@ -90,6 +92,42 @@ func TestLog_IsSilentWhileAnotherReplicaConfirmsOrNoneIsExpected(t *testing.T) {
 			lockFor(f.Fixture, 20*time.Second)
 			f.locksWithin(200 * time.Millisecond)
 			require.Zero(f, logs.Count(withoutReplica)+logs.Count(withReplicaAgain))
+		})
+	}
+}
+
+// Since Redis 8.4, a master counts the target of an atomic slot migration in connected_slaves.
+func TestLog_TakesTheTargetOfAMovingSlotForNoReplica(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		replicas string
+		lines    int
+	}{
+		"counted": {"connected_slaves:1", 0},
+		"listed":  {"connected_slaves:1\r\nslave0:ip=127.0.0.1,port=1,state=online,offset=7,lag=0", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fixture.Virtual(t, func(t *testing.T) {
+				cluster, logs := redistest.StartCluster(t, redistest.WithReplicas(0), redistest.WithRelays()), &fixture.LogBuffer{}
+				master, moved := cluster.MasterOf(t, "order"), time.Now().Add(3*time.Second)
+				moving := strings.Replace(master.Do(t, "INFO", "replication").Text(), "connected_slaves:0", c.replicas, 1)
+				master.Relay().OnRequest(func(cmd []string) redistest.Action {
+					if redistest.Sends("INFO", "replication")(cmd) && time.Now().Before(moved) {
+						return redistest.AnswerText(moving)
+					}
+					return redistest.Pass()
+				})
+				lock, granted := rlock.New(fixture.Client(t, config.Config{Servers: cluster.Servers()}, nil, logs.Option()), "order"), 0
+				for range 40 {
+					if hold, err := lock.TryLock(t.Context()); err == nil {
+						granted++
+						fixture.Release(t, hold)
+					}
+					time.Sleep(time.Second)
+				}
+				require.Greater(t, granted, 20)
+				require.Equal(t, c.lines, logs.Count(withoutReplica))
+			})
 		})
 	}
 }
