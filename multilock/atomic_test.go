@@ -198,6 +198,12 @@ func TestAddressThatMayShareKeysOutGetsAScriptForEachMember(t *testing.T) {
 			}
 			return redistest.Pass()
 		},
+		"NoHELLO": func(cmd []string) redistest.Action { // Envoy 1.35 and 1.36 pass the whole INFO on
+			if cmd[0] == "HELLO" {
+				return redistest.AnswerError("ERR unknown command 'HELLO', with args beginning with: ")
+			}
+			return redistest.Pass()
+		},
 		"LiteralKeys": redistest.ManagedProxy(true),
 	} {
 		t.Run(name, func(t *testing.T) {
