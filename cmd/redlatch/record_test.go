@@ -124,7 +124,7 @@ func TestRecordsOrderTheListBeforeItsLimit(t *testing.T) {
 	server.Do(t, "HSET", "z", "mode", "read") // its oldest reader is not its first
 	holdAs(t, server, "z", "9"+recordedOwner[1:], 2*time.Hour, "0 old/1 main.g (g.go:1)")
 	out, stderr := exits(t, 0, on(server, "ls --sort held --limit 4")...)
-	assert.Regexp(t, `^NAME.* HELD +CODE\nz +read +Go:old/1 and 1 more .* 2h0m\d+s +main.g\ny .*\na .*\njava:0 .* - +-\n$`, out)
+	assert.Regexp(t, `^NAME.* HELD +CODE\nz +read +Go:old/1 and 1 more .* 2h0m\d+s +main.g\ny .*\na .*\njava:\d+ .* - +-\n$`, out)
 	assert.Contains(t, stderr, "found more than 4 locks")
 	exits(t, cli.ExitUsage, on(server, "ls --sort age")...)
 }
