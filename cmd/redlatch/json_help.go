@@ -20,7 +20,8 @@ ls prints one line for each lock:
   listening    how many other clients wait
   line?        the waiters, the next one first: clientId?, client?, kind?,
                permits?, waitedMs. The clients that use no wait list share one
-               place. It has no clientId, and others? says how many share it
+               place. It has no clientId, its waitedMs is a lower bound, and
+               others? says how many share it
   inLine?      the length of that list, of which line has the first 100
   lineUnread?  the list was not read; ls and top read those of 100 locks
   counter?     of a semaphore or a latch: value (the free permits, or the count

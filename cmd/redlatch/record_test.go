@@ -129,6 +129,34 @@ func TestRecordsOrderTheListBeforeItsLimit(t *testing.T) {
 	exits(t, cli.ExitUsage, on(server, "ls --sort age")...)
 }
 
+func TestRecordsAreShownAlsoAfterATimeout(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	holdAs(t, server, "order", recordedOwner, time.Hour, "0 pod/1 main.f (f.go:1)")
+	relay := redistest.NewRelay(t, server)
+	relay.OnRequest(func(cmd []string) redistest.Action {
+		if redistest.Sends("SCAN", "zset")(cmd) { // the search for semaphores never ends
+			return redistest.AnswerRESP("*2\r\n$1\r\n7\r\n*0\r\n")
+		}
+		return redistest.Pass()
+	})
+	require.Eventually(t, func() bool { // a busy machine can need longer than ls allows
+		code, out, _ := here(t, "ls", "--sort", "held", "--timeout", "300ms", "--redis", relay.Addr())
+		return code == cli.ExitNotAcquired && strings.Contains(out, "main.f")
+	}, patience, time.Millisecond)
+}
+
+func TestLsWarnsOfALockThatMayBeAnOldMark(t *testing.T) {
+	t.Parallel()
+	server, due := redistest.Start(t), time.Now().UTC().Truncate(time.Hour)
+	name := "job:" + due.Format(time.RFC3339)
+	server.Do(t, "HSET", name, recordedOwner, "1")
+	server.Do(t, "EXPIREAT", name, strconv.FormatInt(due.Add(24*time.Hour).Unix(), 10))
+	out, stderr := exits(t, 0, on(server, "ls")...)
+	assert.Contains(t, out, name)
+	assert.Contains(t, stderr, "freeing a mark can repeat the run")
+}
+
 func TestRecordOfAnotherProgramStaysText(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)

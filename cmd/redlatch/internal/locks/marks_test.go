@@ -52,6 +52,31 @@ func TestOnlyMarksOfJobsCountAsMarks(t *testing.T) {
 	}
 }
 
+// Release 5575b3d5 gives its marks ordinary fresh owners.
+func TestLockThatMayBeAnOldMarkIsListedWithAWarning(t *testing.T) {
+	t.Parallel()
+	server, _, servers := openRelayed(t)
+	for name, c := range map[string]struct {
+		thread  int64
+		expires time.Duration
+		warns   bool
+	}{
+		"a daily job":     {ownership.NewThread(), 24*time.Hour + markSurplus, true},
+		"an odd lease":    {ownership.NewThread(), 24*time.Hour + 17*time.Second, false},
+		"a lease of Java": {47, 24*time.Hour + markSurplus, false},
+	} {
+		due := time.Now().UTC().Truncate(time.Hour)
+		key := "job:" + due.Format(time.RFC3339)
+		server.Do(t, "FLUSHALL")
+		server.Do(t, "HSET", key, fmt.Sprint(someClient, ":", c.thread), "1")
+		server.Do(t, "EXPIREAT", key, strconv.FormatInt(due.Add(c.expires).Unix(), 10))
+		found, err := servers.Find(t.Context(), Search{CountMarks: true})
+		require.NoError(t, err)
+		require.Len(t, found.Locks, 1)
+		require.Equal(t, c.warns, found.OldMarks, name)
+	}
+}
+
 // findMarks searches a server that has two marks of a Java job. decide stands for the network.
 func findMarks(t *testing.T, decide func(cmd []string) redistest.Action) Found {
 	t.Helper()
