@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} holds a lock for longer than its LongHold"
-          description: The log has a line "a lock is held for long" with the name and the owner.
+          description: The log has a line "a lock is held for long" with the name, the owner and the code.
 
       # Over 5 % of the calls time out, or all calls of a process that rarely calls.
       - alert: RedlatchServerSlow
