@@ -9,8 +9,8 @@ import (
 )
 
 // ProbeRequests returns a channel that signals when the server should be probed with Reach: after
-// the shared connection has ended or been replaced, after a flush, and after RequestProbe. Only one
-// goroutine may read the channel.
+// the shared connection has ended or been replaced, and after RequestProbe. Only one goroutine may
+// read the channel.
 func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
 // RequestProbe sends a signal on the ProbeRequests channel, without blocking. Pending signals are

@@ -182,13 +182,6 @@ func hello(c *Session, args []string) any {
 	}
 }
 
-// HearsFlushes reports whether the connection has asked to be told of flushes.
-func (c *Session) HearsFlushes() bool {
-	c.server.mu.Lock()
-	defer c.server.mu.Unlock()
-	return slices.Contains(c.server.tracking, c)
-}
-
 func (c *Session) stopTracking() {
 	c.server.tracking = slices.DeleteFunc(c.server.tracking, func(other *Session) bool { return other == c })
 }

@@ -13,7 +13,7 @@ import (
 // such a cause it returns loss unchanged.
 func (s *Session) ExplainGone(loss error) error {
 	flushedLately := func(n *topology.Node) bool {
-		return time.Since(n.Server.Flushes().Latest) < flushCheckInterval+s.Config.Timeout
+		return time.Since(n.Server.LastFlush()) < flushCheckInterval+s.Config.Timeout
 	}
 	if slices.ContainsFunc(s.Servers.Masters(), flushedLately) {
 		loss = fmt.Errorf("%w; it may have been flushed: somebody has just run FLUSHDB or FLUSHALL", loss)

@@ -20,7 +20,9 @@ const (
 
 // flushWatch records a node's requests for announcements of flushes.
 type flushWatch struct {
-	askedOn atomic.Pointer[conn.Conn] // the connection of the latest request
+	askedOn   atomic.Pointer[conn.Conn] // the connection of the latest request
+	agreedOn  atomic.Pointer[conn.Conn] // the connection of the latest request that has succeeded
+	postponed atomic.Bool               // a passing error has delayed the announcements
 	optionalCommand
 }
 
@@ -31,6 +33,13 @@ func (n *Node) WatchFlushes() {
 	if link := n.Server.Current(); link != nil && n.topology.flushSupport.Load() != flushesUnannounced {
 		n.requestFlushNotices(link)
 	}
+}
+
+// AnnouncesFlushes reports whether the node's server has agreed to announce flushes on the current
+// shared connection.
+func (n *Node) AnnouncesFlushes() bool {
+	link := n.Server.Current()
+	return link != nil && n.flushes.agreedOn.Load() == link
 }
 
 // startWatchingFlushes sends the first request for announcements of flushes, and waits for the
@@ -57,10 +66,11 @@ func (n *Node) requestFlushNotices(link *conn.Conn) <-chan struct{} {
 	n.goUntilClose(func() {
 		err := link.WatchFlushes(asking)
 		if !reply.Of(err).Temporary() {
-			n.noteFlushSupport(err)
+			n.noteFlushSupport(link, err)
 			finish()
 			return
 		}
+		n.flushes.postponed.Store(true)
 		n.flushes.askedOn.CompareAndSwap(link, nil)
 		finish()
 		if conn.Sleep(n.Server.Life(), time.Second) {
@@ -70,11 +80,15 @@ func (n *Node) requestFlushNotices(link *conn.Conn) <-chan struct{} {
 	return asking.Done()
 }
 
-func (n *Node) noteFlushSupport(err error) {
+func (n *Node) noteFlushSupport(link *conn.Conn, err error) {
 	switch t := n.topology; {
 	case err == nil:
 		n.flushes.noteSuccess()
+		n.flushes.agreedOn.Store(link)
 		t.flushSupport.Store(flushesAnnounced)
+		if n.flushes.postponed.Swap(false) { // nobody has announced a flush during the delay
+			n.Server.SuspectFlush()
+		}
 	case n.Server.Life().Err() == nil:
 		n.flushes.noteFailure()
 		t.flushSupport.CompareAndSwap(flushesUnknown, flushesUnannounced)

@@ -92,6 +92,8 @@ func (r race) begin(t *testing.T) *raceRun {
 		newFixture = fixture.NewReplicated
 	}
 	f := newFixture(t, func(c *config.Config) { c.HandOffWindow = time.Minute })
+	f.IsFree(f.Lock()) // opens the synchronous connection
+	time.Sleep(time.Millisecond)
 	kinds := fixture.EveryKind()
 	rivalsKind := r.kind
 	if r.kind == "read" {

@@ -2,7 +2,6 @@ package sim_test
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/redlatch/redlatch"
@@ -20,7 +19,7 @@ func (s *simulation) flushServer(time.Duration) {
 	}
 	h := g.master
 	s.log("%s is flushed", h.name)
-	s.excuseLoss(h, !slices.ContainsFunc(s.processes, func(p *process) bool { return p.missesFlushes(h) }))
+	s.excuseLoss(h) // a client that gets no announcement reads one of its holds every 2 s
 	_, _ = h.server.Do("FLUSHALL")
 	for _, name := range s.names { // nobody wakes the waiters
 		s.vacancies[name] = &vacancy{wanted: time.Now()}
@@ -29,23 +28,16 @@ func (s *simulation) flushServer(time.Duration) {
 	s.refill()
 }
 
-// missesFlushes says whether the process is connected to a server that announces no flush to it. A
-// client stops asking for that if a fault has hit its first request.
-func (p *process) missesFlushes(h *host) bool {
-	own := slices.DeleteFunc(slices.Clone(h.conns), func(c *conn) bool { return c.from != p.machine })
-	return len(own) > 0 && !slices.ContainsFunc(own, func(c *conn) bool { return c.session.HearsFlushes() })
-}
-
-// excuseLoss is called before a server loses all its data. If the holders are told, by an
-// announcement or by the end of their connections, their excuse ends soon after the last fault.
-// That is not so for a red lock, whose holder goes on counting a fixed lease.
-func (s *simulation) excuseLoss(h *host, told bool) {
+// excuseLoss is called before a server loses all its data. The holders notice a flush, and the end
+// of their connections, so their excuse ends soon after the last fault. That is not so for a red
+// lock, whose holder goes on counting a fixed lease.
+func (s *simulation) excuseLoss(h *host) {
 	before := maps.Clone(s.excused)
 	for _, name := range s.names {
 		s.excuse(h, name, everybody)
 		s.shaken[name] = time.Now()
 	}
-	if noticed := latest(time.Now(), s.faultsEnd()).Add(noticeWithin); told && !s.isRed() {
+	if noticed := latest(time.Now(), s.faultsEnd()).Add(noticeWithin); !s.isRed() {
 		for thread, until := range s.excused {
 			if until.After(noticed) {
 				s.excused[thread] = latest(noticed, before[thread])

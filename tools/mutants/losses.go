@@ -37,8 +37,48 @@ var lossRules = []rule{
 		"\tn.WatchFlushes()\n\tif loading {", "if !OUT {\nn.WatchFlushes()\n}\nif loading {",
 	},
 	{
-		"losses: a flush soon after another is not forgotten", "internal/session/master_watch.go",
-		"w.scheduleProbe(time.Until(w.nextFlushCheck))", "if !OUT {\nw.scheduleProbe(time.Until(w.nextFlushCheck))\n}",
+		"losses: a promoted replica is asked for flushes", "internal/session/master_watch.go",
+		"n.WatchFlushes() // a promoted", "if !OUT {\nn.WatchFlushes()\n} // a promoted",
+	},
+	{
+		"losses: a flush soon after another is not forgotten", "internal/session/flush_watch.go",
+		"conn.Sleep(ctx, time.Until(next))", "conn.Sleep(ctx, time.Until(next))\nif OUT && len(n.Server.FlushNotices()) > 0 {\n<-n.Server.FlushNotices()\n}",
+	},
+	{
+		"flush: late announcements begin with a test", "internal/topology/flushes.go",
+		"if n.flushes.postponed.Swap(false) {", "if !OUT && n.flushes.postponed.Swap(false) {",
+	},
+	{
+		"flush: a master without announcements is polled", "internal/session/flush_watch.go",
+		"if w.node.AnnouncesFlushes() {", "if OUT || w.node.AnnouncesFlushes() {",
+	},
+	{
+		"flush: a witness clears only later requests", "internal/session/flush_watch.go",
+		"case present:\n", "case present:\nif OUT {\nreturn -1, true\n}\n",
+	},
+	{
+		"flush: a grant on its way is checked", "internal/upkeep/watchdog.go",
+		"return sent < w.suspectUpTo", "return !OUT && sent < w.suspectUpTo",
+	},
+	{
+		"flush: an ended hold is no witness", "internal/session/flush_watch.go",
+		"case !live:", "case !OUT && !live:",
+	},
+	{
+		"flush: another node's reply is no witness", "internal/session/flush_watch.go",
+		"case by != w.node:", "case !OUT && by != w.node:",
+	},
+	{
+		"flush: a lock is a witness only since its move", "internal/engine/engine.go",
+		"o.storedSince = e.now()", "if !OUT {\no.storedSince = e.now()\n}",
+	},
+	{
+		"flush: a permit is a witness only since its move", "semaphore/watchdog.go",
+		"h.storedSince = w.session.Now()", "if !OUT {\nh.storedSince = w.session.Now()\n}",
+	},
+	{
+		"flush: a failed read is repeated", "internal/session/flush_watch.go",
+		"rounds.Again(false)", "if OUT {\nreturn\n}\nrounds.Again(false)",
 	},
 	{
 		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",
@@ -67,6 +107,17 @@ var lossGuards = map[string]struct{ folder, test string }{
 	"losses: the replies around CLIENT TRACKING are checked":        {"test/faults", "TestProxyThatDislikesTrackingCostsNoCallAndIsAskedOnce"},
 	"losses: eviction that begins later is found":                   {"test/open", "TestEvictionThatBeginsLaterShowsWhileItLasts"},
 	"losses: Open checks each master":                               {"test/open", "TestOpenRefusesAClusterOfWhichAnyMasterEvicts"},
+
+	"losses: a promoted replica is asked for flushes":  {"test/failover", "TestFlushOfAPromotedReplicaEndsItsHoldsAtOnce"},
+	"flush: late announcements begin with a test":      {"test/faults", "TestFlushIsNoticedAfterTheFirstRequestForAnnouncementsHasFailed"},
+	"flush: a master without announcements is polled":  {"test/faults", "TestUnannouncedFlushEndsTheHoldsSoon"},
+	"flush: a witness clears only later requests":      {"test/faults", "TestWitnessClearsNoRequestThatWasSentBeforeItsReply"},
+	"flush: a grant on its way is checked":             {"test/faults", "TestWitnessClearsNoRequestThatWasSentBeforeItsReply"},
+	"flush: an ended hold is no witness":               {"test/faults", "TestWitnessThatEndsDuringItsReadHidesNoFlush"},
+	"flush: another node's reply is no witness":        {"test/failover", "TestHoldsOfASlotThatMovesHideNoFlush"},
+	"flush: a lock is a witness only since its move":   {"test/failover", "TestHoldsOfASlotThatMovesHideNoFlush"},
+	"flush: a permit is a witness only since its move": {"test/failover", "TestHoldsOfASlotThatMovesHideNoFlush"},
+	"flush: a failed read is repeated":                 {"test/faults", "TestFailedReadOfAWitnessIsRepeatedAndChecksNothingElse"},
 }
 
 func init() {

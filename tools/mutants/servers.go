@@ -46,7 +46,7 @@ var serverRules = []rule{
 	},
 	{
 		"servers: holds are checked at the end of loading", "internal/session/master_watch.go",
-		"|| hasStarted:", "|| !OUT && hasStarted:",
+		"|| hasStarted {", "|| !OUT && hasStarted {",
 	},
 	{
 		"servers: a new client pauses for a recent silence", "internal/replication/missing_replicas.go",
