@@ -9,7 +9,7 @@ const ofReplicas = "replicas: "
 var replicaRules = []rule{
 	{
 		"replicas: the first refusal is not believed", "internal/refusal/refusal.go",
-		"case r.state == None:", "case r.state == None && !OUT:",
+		"case s.state == None:", "case s.state == None && !OUT:",
 	},
 	{
 		"replicas: the refusal of a command that has worked is doubted", "internal/replication/refusals.go",
@@ -45,7 +45,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: without a right for a moment, other checks stay on", "internal/refusal/refusal.go",
-		"r.latest.Sub(r.since) >= d", "(OUT || r.latest.Sub(r.since) >= d)",
+		"s.latest.Sub(s.since) >= d", "(OUT || s.latest.Sub(s.since) >= d)",
 	},
 	{
 		"replicas: without a right to scripts, there is an outage", "internal/replication/refusals.go",
