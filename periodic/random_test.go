@@ -82,7 +82,13 @@ type storm struct {
 type host struct {
 	relay *redistest.Relay
 	pod   *pod
-	hit   atomic.Bool // a fault is under way, and only its goroutine may change pod
+	hit   atomic.Bool // a fault is under way, and only its goroutine may change pod and crashed
+
+	crashed []string // the ids of the clients that have crashed here
+}
+
+func (h *host) hasCrashedOwnerOf(record string) bool {
+	return slices.ContainsFunc(h.crashed, func(id string) bool { return strings.Contains(record, id) })
 }
 
 func newStorm(t *testing.T, seed uint64) *storm {
@@ -172,6 +178,7 @@ func (s *storm) hit(h *host) {
 		s.boot(h)
 	case 1:
 		h.relay.Down()
+		h.crashed = append(h.crashed, h.pod.client.ID())
 		_ = h.pod.client.Close()
 		h.pod.stop()
 		<-over
@@ -287,7 +294,10 @@ func (s *storm) requireNothingLeft() {
 	}
 	require.Len(s.t, slices.DeleteFunc(s.reports(), func(r periodic.Result) bool { return !r.Ran }), len(s.runs())-int(s.panics.Load()))
 	time.Sleep(11 * time.Minute)
-	require.Empty(s.t, s.server.Snapshot(s.t).Keys())
+	for _, e := range s.server.Snapshot(s.t).Entries {
+		crashed := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.hasCrashedOwnerOf(e.Key) })
+		require.True(s.t, e.IsRecord() && crashed, "%s stays behind", e.Key)
+	}
 	time.Sleep(10 * time.Minute) // after a crash, the record of a holder outlasts its lock
 	require.Empty(s.t, s.server.InMemory().Keys())
 }

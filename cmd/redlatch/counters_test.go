@@ -83,7 +83,7 @@ func TestDoctorReportsSemaphoresThatAreStuck(t *testing.T) {
 	for _, name := range []string{"busy", "bare", "unset"} {
 		service(t, server, "SUBSCRIBE redisson_sc:{"+name+"}")
 	}
-	before := server.Snapshot(t).Keys()
+	before := server.Snapshot(t)
 	stdout, _ := exits(t, cli.ExitFailed, on(server, "doctor --no-trial")...)
 	require.Contains(t, stdout, "locks 0, semaphores 4, latches 0")
 	require.Regexp(t, `warning .* leaky: Permits without a lease: 1 of 2\..*\n.*\n +redlatch inspect leaky `, stdout)
@@ -91,7 +91,7 @@ func TestDoctorReportsSemaphoresThatAreStuck(t *testing.T) {
 	require.Regexp(t, `ok .* busy: The semaphore is exhausted`, stdout)
 	require.Regexp(t, `warning .* unset: .*never set`, stdout)
 	require.Equal(t, 1, strings.Count(stdout, "never set"), stdout)
-	require.Equal(t, before, server.Snapshot(t).Keys())
+	require.Empty(t, before.Diff(server.Snapshot(t), patience))
 }
 
 func TestDoctorRecognisesTheSemaphoreOfJava(t *testing.T) {

@@ -22,6 +22,8 @@ const (
 	patience = fixture.Patience
 	// slack is by how much a wait may be longer than asked, on the virtual clock.
 	slack = 500 * time.Millisecond
+	// recordRound is the time between two rounds in which a client writes and deletes records.
+	recordRound = 5 * time.Second
 )
 
 // lockName is the name of the lock of most promises: each has a deployment of its own.
@@ -110,21 +112,27 @@ func (s *suite) nothingLeftButForced() {
 }
 
 // onlyLeft waits until only keys that may stay are in Redis. Request keys with a TTL may: a call on
-// a busy machine gives up requests that the server has not answered yet.
+// a busy machine gives up requests that the server has not answered yet. No record may.
 func (s *suite) onlyLeft(may func(key string) bool) {
 	s.Helper()
 	var left []string
-	for deadline := time.Now().Add(patience); ; <-time.After(2 * time.Millisecond) {
+	s.Until(func() bool {
 		left = s.keys()
 		for _, master := range s.deployment.masters {
 			left = append(left, fixture.Leftovers(master.Snapshot(s.T))...)
 		}
-		if left = slices.DeleteFunc(distinct(left), may); len(left) == 0 {
-			return
-		}
-		s.True(time.Now().Before(deadline), "keys stay behind: %q", left)
-	}
+		left = slices.DeleteFunc(distinct(left), func(key string) bool { return may(key) && !isRecord(key) })
+		return len(left) == 0
+	}, "keys stay behind: %q", &left)
 }
+
+// records returns the keys of the holders' records.
+func (s *suite) records() []string {
+	s.Helper()
+	return slices.DeleteFunc(s.deployment.Keys(s.T), func(key string) bool { return !isRecord(key) })
+}
+
+func isRecord(key string) bool { return redistest.Entry{Key: key}.IsRecord() }
 
 // inTime checks an upper bound on a time. On the real clock there is none.
 func (s *suite) inTime(took, limit time.Duration, words ...any) {

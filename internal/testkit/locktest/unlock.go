@@ -108,6 +108,19 @@ var uncontendedPair = promise{"UncontendedPairCostsTwoScripts", both(counted, fu
 }}
 
 var timedUnlockPromises = []promise{
+	{"NoRecordIsLeftOneRoundAfterTheLastRelease", nil, func(s *suite) {
+		here, there := s.process(), s.process()
+		hold := s.Take(s.lock(here))
+		waiter := s.Queue(s.rival(there))
+		s.Until(func() bool { return len(s.records()) > 0 }, "a lasting hold has no record")
+		s.Release(hold)
+		hold = waiter.Succeeds()
+		time.Sleep(2*recordRound + slack)
+		s.NotEmpty(s.records())
+		s.Release(hold)
+		time.Sleep(recordRound + slack)
+		s.Empty(s.records())
+	}},
 	{"UnlockOfAnExpiredHoldLeavesTheNextHolderAlone", nil, func(s *suite) {
 		here, there := s.process(), s.process()
 		hold := s.Take(s.lock(here), redlatch.WithLease(fixture.Span(200*time.Millisecond)))

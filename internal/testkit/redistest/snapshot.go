@@ -33,13 +33,18 @@ type Entry struct {
 	Items []Item
 }
 
+// recordKey is like luacall.LockOfRecord, which the tests of lower packages must not import.
+var recordKey = regexp.MustCompile(`(?s)^redisson_unlock_latch:.*:held(:tagged)?:([0-9a-f-]{36}:-?\d+|[0-9a-f]{24})$`)
+
+// IsRecord reports whether the entry is the record of a holder.
+func (e Entry) IsRecord() bool { return recordKey.MatchString(e.Key) }
+
 // Item is one part of a value.
 type Item struct{ Name, Value string }
 
 // Snapshot reads the keyspace, key by key: a picture of one moment only while nobody writes. A key
 // that vanishes meanwhile is left out. A type that no lock uses (a stream, a module's type) fails
-// the test. The records of holders are left out too: they come and go in the background, so on a
-// busy machine any hold could change two snapshots. Ask KEYS for them.
+// the test.
 func (e *Endpoint) Snapshot(t testing.TB) Snapshot {
 	t.Helper()
 	c, err := e.dial()
@@ -54,9 +59,6 @@ func (e *Endpoint) Snapshot(t testing.TB) Snapshot {
 	return snap
 }
 
-// recordKey is like luacall.LockOfRecord, which the tests of lower packages must not import.
-var recordKey = regexp.MustCompile(`(?s)^redisson_unlock_latch:.*:held(:tagged)?:([0-9a-f-]{36}:-?\d+|[0-9a-f]{24})$`)
-
 func takeSnapshot(c *Conn) (Snapshot, error) {
 	now, err := c.Do("TIME")
 	if err != nil {
@@ -68,7 +70,7 @@ func takeSnapshot(c *Conn) (Snapshot, error) {
 	if err != nil {
 		return Snapshot{}, err
 	}
-	for _, key := range slices.DeleteFunc(keys, recordKey.MatchString) {
+	for _, key := range keys {
 		entry, there, err := readEntry(c, key)
 		if err != nil {
 			return Snapshot{}, err
@@ -281,8 +283,11 @@ func (i Item) format(kind string, index int) string {
 }
 
 // Diff says how two snapshots differ, "" when they hold the same and no two TTLs of a key differ by
-// more than tolerance.
+// more than tolerance. It leaves out the records of holders: they come and go in the background, so
+// on a busy machine any hold could change two snapshots.
 func (s Snapshot) Diff(other Snapshot, tolerance time.Duration) string {
+	s.Entries = slices.DeleteFunc(slices.Clone(s.Entries), Entry.IsRecord)
+	other.Entries = slices.DeleteFunc(slices.Clone(other.Entries), Entry.IsRecord)
 	if a, b := s.Content(), other.Content(); a != b {
 		return fmt.Sprintf("one holds\n%sthe other\n%s", a, b)
 	}
