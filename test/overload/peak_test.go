@@ -73,14 +73,16 @@ func (s *site) assertNothingLeft() {
 		assert.Zero(s.t, c.Stats().InDoubt)
 	}
 	snapshot := s.server.Snapshot(s.t)
-	counters := make(map[string]bool) // of tokens and permits, which stay
+	mayStay := make(map[string]bool) // the counters of tokens and permits, and for a round the records
 	for _, entry := range snapshot.Entries {
-		counters[entry.Key] = entry.Type == "string" && entry.TTL == redistest.NoTTL
+		mayStay[entry.Key] = entry.Type == "string" && entry.TTL == redistest.NoTTL || entry.IsRecord()
 	}
 	left := slices.DeleteFunc(fixture.Leftovers(snapshot), func(key string) bool {
-		return !strings.Contains(key, "item:") || counters[key]
+		return !strings.Contains(key, "item:") || mayStay[key]
 	})
 	assert.Empty(s.t, left)
+	isItemsRecord := func(e redistest.Entry) bool { return e.IsRecord() && strings.Contains(e.Key, "item:") }
+	fixture.Until(s.t, func() bool { return !slices.ContainsFunc(s.server.Snapshot(s.t).Entries, isItemsRecord) }, "a record stays")
 }
 
 func virtual(t *testing.T, name string, test func(t *testing.T)) {
