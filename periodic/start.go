@@ -29,9 +29,22 @@ func (o *occurrence) markLateStart(ctx context.Context) {
 	if !o.mayHaveRunElsewhere || o.state == stateDue || o.isLast {
 		return
 	}
-	if set, err := o.job.hasMark(ctx, o.due); err == nil && !set {
-		_ = o.setMark(ctx, skipMarkNumber)
+	_ = o.job.retryOnce(ctx, func() error {
+		if set, err := o.job.hasMark(ctx, o.due); set || err != nil {
+			return err
+		}
+		return o.setMark(ctx, skipMarkNumber)
+	})
+}
+
+// retryOnce repeats a step after an error. The mark of a skipped due time is worth a second
+// attempt, because the next run can depend on that mark. Further attempts would delay the next run.
+func (j *Job) retryOnce(ctx context.Context, step func() error) error {
+	err := step()
+	if err != nil && !errors.Is(err, redlatch.ErrNotAcquired) && j.sleep(ctx, shortestPause) == nil {
+		return step()
 	}
+	return err
 }
 
 // skipUnlessPreviousMarked gives up the first attempt of a run that another program may have done,
@@ -47,7 +60,8 @@ func (o *occurrence) skipUnlessPreviousMarked(ctx context.Context) error {
 		return err
 	}
 	o.markMissed()
-	loggedByAnother := errors.Is(o.setMark(ctx, skipMarkNumber), redlatch.ErrNotAcquired)
+	markErr := j.retryOnce(ctx, func() error { return o.setMark(ctx, skipMarkNumber) })
+	loggedByAnother := errors.Is(markErr, redlatch.ErrNotAcquired)
 	// A frequent job would warn at each first start, although its next run is as good as a late run.
 	if nextIsFar := o.isLast || o.deadline.Before(o.next); nextIsFar && !loggedByAnother {
 		j.warn(skipWarning, "due", o.due)
