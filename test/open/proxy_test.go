@@ -88,25 +88,27 @@ func TestMultiLockRespectsAHolderBehindAProxyThatSplitsKeys(t *testing.T) {
 	for name, c := range map[string]struct {
 		servers func(string) config.Servers
 		info    string
+		tag     string // with a common hash tag, no probe would show this proxy
 	}{
-		"Single":              {config.Single, withID},
-		"Replicated":          {replicated, withID},
-		"ReplicatedWithoutID": {replicated, master},
+		"Single":              {config.Single, withID, ""},
+		"Replicated":          {replicated, withID, ""},
+		"ReplicatedWithoutID": {replicated, master, ""},
+		"WithoutRESP3":        {func(address string) config.Servers { return config.Single(address).WithRESP2() }, withID, "{bank}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r, logs := &fixture.Fixture{T: t}, &fixture.LogBuffer{}
 			proxy := firstKeyProxy{redistest.Start(t), redistest.Start(t)}
-			require.NotSame(t, proxy.of("a"), proxy.of("b"))
+			require.NotSame(t, proxy.of(c.tag+"a"), proxy.of(c.tag+"b"))
 			cfg := config.Config{Servers: c.servers("redis://" + fixture.ListenWith(t, proxy.serve(t, c.info)))}
-			busy := r.Take(rlock.New(fixture.Client(t, cfg, nil), "b"))
+			busy := r.Take(rlock.New(fixture.Client(t, cfg, nil), c.tag+"b"))
 			verbose := slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 			client := fixture.Client(t, cfg, nil, redlatch.WithLogger(verbose))
-			lock := multilock.New(rlock.New(client, "a"), rlock.New(client, "b"))
+			lock := multilock.New(rlock.New(client, c.tag+"a"), rlock.New(client, c.tag+"b"))
 			for range 3 {
 				_, err := lock.TryLock(t.Context())
 				require.ErrorIs(t, err, redlatch.ErrNotAcquired)
-				if c.info == withID {
+				if c.info == withID && c.tag == "" {
 					r.Until(func() bool { return logs.Count("seems to split keys") == 1 })
 				}
 			}
@@ -127,7 +129,7 @@ func (p firstKeyProxy) of(key string) *redistest.Server {
 	return p[int64(hash.Sum32())%int64(len(p))]
 }
 
-// serve also answers INFO, unless info is empty.
+// serve also answers INFO and HELLO 3, unless info is empty.
 func (p firstKeyProxy) serve(t *testing.T, info string) func(net.Conn) {
 	t.Helper()
 	return func(front net.Conn) {
@@ -150,6 +152,9 @@ func (p firstKeyProxy) serve(t *testing.T, info string) func(net.Conn) {
 func (p firstKeyProxy) answer(cmd []string, info string) string {
 	if cmd[0] == "INFO" && info != "" {
 		return fmt.Sprintf("$%d\r\n%s\r\n", len(info), info)
+	}
+	if cmd[0] == "HELLO" && cmd[1] == "3" && info != "" {
+		return "%2\r\n+proto\r\n:3\r\n+version\r\n+7.0.0\r\n"
 	}
 	var key string
 	switch cmd[0] {
