@@ -72,7 +72,7 @@ var modules = []module{
 // common are the packages that all modules know.
 var common = []string{
 	"context", "crypto/rand", "crypto/tls", "crypto/x509", "database/sql", "errors", "fmt", "log", "log/slog",
-	"os", "os/signal", "sync", "sync/atomic", "syscall", "testing", "testing/synctest", "time",
+	"os", "os/signal", "slices", "sync", "sync/atomic", "syscall", "testing", "testing/synctest", "time",
 	"github.com/redlatch/redlatch",
 	"github.com/redlatch/redlatch/config",
 	"github.com/redlatch/redlatch/rlock",

@@ -28,6 +28,7 @@ func TestRecipesAreTheCodeThatTestsRun(t *testing.T) {
 		{"connecting", "tls.Config", "test/docs/tls_test.go"},
 		{"fencing", "", "test/thirdparty/databases/manual_test.go"},
 		{"getting-started", "hold.Unlock", copies},
+		{"layers", "", "test/thirdparty/databases/layers_test.go"},
 		{"migration-go", "Unlock(ctx context.Context", copies},
 		{"operations", "tls.Config", "test/open/tls_test.go"},
 		{"recipes", "gocron.", "adapters/gocron/recipe_test.go"},

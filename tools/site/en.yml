@@ -23,6 +23,7 @@ nav:
           - tasks.md
           - recipes.md
           - fencing.md
+          - layers.md
           - semaphores.md
           - tickets.md
           - unit-tests.md
