@@ -175,7 +175,7 @@ func TestJoinsOfGoroutinesTakeTurns(t *testing.T) {
 	})
 }
 
-// exclusivePool has transactions that, like those of pgx, must not be rolled back beside a statement.
+// exclusivePool has transactions that must not be rolled back beside a statement, as pgx has.
 type exclusivePool struct{ *database }
 
 type exclusiveTx struct {
