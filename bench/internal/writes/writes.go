@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
 	"github.com/redlatch/redlatch/internal/testkit/sqltest"
@@ -46,9 +47,10 @@ func Start(ctx context.Context, dialect sqlgate.Dialect) (d Database, err error)
 	}
 	d.Version = d.Name + " " + strings.FieldsFunc(version, func(r rune) bool { return r == ' ' || r == '-' })[0]
 	stock, fences := make([]string, Articles), make([]string, Articles)
-	for key := range Articles { // each fence is as after an earlier write
-		stock[key] = fmt.Sprintf("(%d, %d, 1)", key, pieces)
-		fences[key] = fmt.Sprintf("('%s%d', 1)", FencePrefix, key)
+	token := time.Now().AddDate(0, 0, -1).UnixMicro() // as after a write of yesterday
+	for key := range Articles {
+		stock[key] = fmt.Sprintf("(%d, %d, %d)", key, pieces, token)
+		fences[key] = fmt.Sprintf("('%s%d', %d)", FencePrefix, key, token)
 	}
 	for _, statement := range []string{
 		"CREATE SCHEMA shop",
