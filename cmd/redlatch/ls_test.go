@@ -129,7 +129,7 @@ func TestLsAndInspectShowEveryKindOfLock(t *testing.T) {
 
 			queue := examine(t, 0, append(flags, "fair")...).Queue
 			require.Equal(t, "orders-3", queue[0].Client.Label)
-			require.Greater(t, queue[0].LeftMs, int64(4*time.Minute/time.Millisecond))
+			require.InDelta(t, 15_000, queue[0].LeftMs, 15_000, "the renewed deadline")
 		})
 	}
 }

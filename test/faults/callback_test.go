@@ -126,7 +126,7 @@ func TestWaiterWithTheLongestWaitLeavesTheQueueAfterAnOutage(t *testing.T) {
 		left := make(chan error)
 		go func() { _, err := lock.Lock(ctx, redlatch.WithWait(math.MaxInt64)); left <- err }()
 		time.Sleep(time.Second / 2)
-		require.Len(t, server.Keys(), 3, "the lock, its queue, and until when the waiters count as alive")
+		require.Len(t, server.Keys(), 4, "the lock, its queue, and the two sets of deadlines")
 		server.Down()
 		require.Error(t, <-left)
 		time.Sleep(time.Minute)
