@@ -118,7 +118,8 @@
 //   - On PostgreSQL, a savepoint surrounds a gate's statement until the database has accepted one.
 //   - On MySQL, the key needs a unique index of its own, and the gate must be able to read the
 //     table's definition. Otherwise, and for a view, each row takes its own statement. New rows or
-//     equal tokens cost two more statements.
+//     equal tokens cost two more statements. A gate remembers the index's name, so restart your
+//     services if you move the primary key to another column, or they lock the whole table.
 //   - On SQLite, which has no round trips, each row takes its own statement.
 //
 // # Automatic timestamps on MySQL

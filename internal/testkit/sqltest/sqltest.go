@@ -177,11 +177,12 @@ func StartMySQL() (s *Server, err error) {
 	}
 	args := []string{
 		"--no-defaults", "--datadir=" + s.Dir, "--socket=socket", "--bind-address=127.0.0.1", fmt.Sprint("--port=", s.Port),
-		"--innodb-flush-log-at-trx-commit=0", "--innodb-file-per-table=0", "--skip-log-bin",
+		"--innodb-flush-log-at-trx-commit=0", "--skip-log-bin",
 	}
 	if strings.Contains(string(version), "MariaDB") {
 		s.Name = "MariaDB"
 		args = append(args, "--skip-grant-tables", "--skip-name-resolve", "--skip-sync-frm", "--innodb-log-file-size=8M")
+		args = append(args, "--innodb-file-per-table=0") // faster, but MySQL would refuse partitions
 	} else {
 		args = append(args, "--mysqlx=OFF")
 		if err := s.initialise(program, append(args, "--initialize-insecure")...); err != nil {
