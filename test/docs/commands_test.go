@@ -108,7 +108,7 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 		"internal/engine/unlock_force.go", "internal/session/eviction.go", "semaphore/hold.go", "fencedlock/gate/gate.go",
 		"internal/conn/explain.go", "internal/conn/lookup.go", "internal/topology/dial.go", "internal/session/credit.go",
 		"internal/conn/errors.go", "internal/engine/acquire_shared.go", "internal/topology/rights.go",
-		"fencedlock/gate/sqlgate/width.go", "internal/session/loss_cause.go", "internal/topology/alive_key.go",
+		"fencedlock/gate/sqlgate/errors.go", "internal/session/loss_cause.go", "internal/topology/alive_key.go",
 	} {
 		errorTexts, err := os.ReadFile(root + "/" + file)
 		require.NoError(t, err)

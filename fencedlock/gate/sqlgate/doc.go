@@ -94,9 +94,8 @@
 //
 // # Databases
 //
-// The tests run on SQLite, PostgreSQL, MariaDB and MySQL 8.4, with modernc.org/sqlite, pgx and
-// go-sql-driver. We have not run databases that speak as these do, such as libSQL, CockroachDB,
-// TiDB and Vitess, nor the driver lib/pq.
+// The gate is for SQLite, PostgreSQL, MySQL and MariaDB. Other databases speak their dialects, but
+// the manual says which [we have run].
 //
 // The key column must be unique. With MySQL the driver may count the rows found or the rows changed
 // (go-sql-driver's clientFoundRows): when it counts the rows changed, a second write of equal
@@ -132,5 +131,6 @@
 // that column; the row has a zero date that strict mode refuses; or the column was added after the
 // gate's first call.
 //
+// [we have run]: https://github.com/redlatch/redlatch/blob/main/docs/fencing.md#limits-of-the-databases
 // [transactions]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md
 package sqlgate
