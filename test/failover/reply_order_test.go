@@ -256,7 +256,9 @@ func randomRace(random *rand.Rand, way string) race {
 		subject = subject[:1] + oneOf("", "U") + "s"
 	case byMultiLock:
 		r.kind = oneOf("plain", "fenced")
-	default:
+	case byHandOff:
+		r.steps = "P"
+	case byTicket: // the rival's grant can be older than the ticket
 		subject = "P" + subject
 	}
 	actors := []string{subject, oneOf("Rr", "Qr") + oneOf("", "X"), "D"}
@@ -294,7 +296,7 @@ func TestOvertakenGrantDisplacesNobody(t *testing.T) {
 // The rival has come and gone before the re-entry's reply arrives.
 func TestReentryThatIsOvertakenByItsOwnersLossGrantsNothing(t *testing.T) {
 	t.Parallel()
-	race{byReentry, "plain", "PPSUDRrXs"}.run(t)
+	race{byReentry, "plain", "PSDRrXs"}.run(t)
 }
 
 // The rival's reply comes first, but Resume has run last.

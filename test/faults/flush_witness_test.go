@@ -245,7 +245,7 @@ func TestFailedReadOfAWitnessIsRepeatedAndChecksNothingElse(t *testing.T) {
 	}
 }
 
-// Nobody announces the first flush. The client must find it, whether it asks again or gives up.
+// After a passing error the client asks again. After any other failure it polls.
 func TestFlushIsNoticedAfterTheFirstRequestForAnnouncementsHasFailed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -272,6 +272,22 @@ func TestFlushIsNoticedAfterTheFirstRequestForAnnouncementsHasFailed(t *testing.
 			})
 		})
 	}
+}
+
+// The client asks again a second later, so nobody announces this flush.
+func TestFlushIsNoticedWhileABusyServerPutsOffItsAnnouncements(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		f := newFlushed(t, redistest.Pass())
+		trap := f.relay.Next(asksForFlushes, redistest.AnswerError("BUSY Redis is busy running a script"))
+		f.relay.Cut()
+		trap.AwaitRequest(t)
+		time.Sleep(100 * time.Millisecond)
+		holds := f.take(1, fixture.EveryKind()["plain"], longLease)
+		f.server.FlushAll(t)
+		time.Sleep(announcedWithin)
+		f.requireEach(holds, redlatch.ErrLost)
+	})
 }
 
 func TestRealServerThatAnnouncesNoFlushEndsTheHoldsToo(t *testing.T) {

@@ -109,7 +109,7 @@ var lossGuards = map[string]struct{ folder, test string }{
 	"losses: Open checks each master":                               {"test/open", "TestOpenRefusesAClusterOfWhichAnyMasterEvicts"},
 
 	"losses: a promoted replica is asked for flushes":  {"test/failover", "TestFlushOfAPromotedReplicaEndsItsHoldsAtOnce"},
-	"flush: late announcements begin with a test":      {"test/faults", "TestFlushIsNoticedAfterTheFirstRequestForAnnouncementsHasFailed"},
+	"flush: late announcements begin with a test":      {"test/faults", "TestFlushIsNoticedWhileABusyServerPutsOffItsAnnouncements"},
 	"flush: a master without announcements is polled":  {"test/faults", "TestUnannouncedFlushEndsTheHoldsSoon"},
 	"flush: a witness clears only later requests":      {"test/faults", "TestWitnessClearsNoRequestThatWasSentBeforeItsReply"},
 	"flush: a grant on its way is checked":             {"test/faults", "TestWitnessClearsNoRequestThatWasSentBeforeItsReply"},
