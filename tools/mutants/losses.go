@@ -6,7 +6,7 @@ import "maps"
 var lossRules = []rule{
 	{
 		"losses: a failed dial leads to a look for a restart", "internal/topology/dial.go",
-		"case n.detectRestart(life, d):", "case !OUT && n.detectRestart(life, d):",
+		"case restarted:", "case !OUT && restarted:",
 	},
 	{
 		"losses: a closed port is a restart without INFO", "internal/topology/restart_delay.go",
