@@ -95,7 +95,7 @@
 // # Databases
 //
 // The gate is for SQLite, PostgreSQL, MySQL and MariaDB. Other databases speak their dialects, but
-// the manual says which [we have run].
+// the manual says which ones we have [run].
 //
 // The key column must be unique. With MySQL the driver may count the rows found or the rows changed
 // (go-sql-driver's clientFoundRows): when it counts the rows changed, a second write of equal
@@ -131,6 +131,6 @@
 // that column; the row has a zero date that strict mode refuses; or the column was added after the
 // gate's first call.
 //
-// [we have run]: https://github.com/redlatch/redlatch/blob/main/docs/fencing.md#limits-of-the-databases
+// [run]: https://github.com/redlatch/redlatch/blob/main/docs/fencing.md#limits-of-the-databases
 // [transactions]: https://github.com/redlatch/redlatch/blob/main/docs/transactions.md
 package sqlgate
