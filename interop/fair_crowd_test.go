@@ -63,6 +63,9 @@ func crowdEntersInOrder(t *testing.T) {
 		}
 		left := time.Until(time.UnixMilli(f.deaths(t)[f.fairQueue(t)[0]]))
 		if _, java := o.(*javaOwner); java {
+			if javaIs(4, 9) { // it judges by renewed deadlines, and drops a head without moving the others
+				left = time.Until(time.UnixMilli(f.deadlines(t, "redisson_lock_alive")[f.fairQueue(t)[0]])) + wait
+			}
 			require.LessOrEqual(t, left, lease+wait, "at place %d, Java would wait too long for a dead head", place)
 		} else if left > lease+wait {
 			putOff++

@@ -29,7 +29,7 @@ func withoutAliveKey(ask call) call {
 func TestFairHeadIsJudgedByItsRenewedDeadline(t *testing.T) {
 	frozen := func(w state) state { return w.waiting(at(foreign, 299), at(next, 350)).renewed(at(foreign, -1)) }
 	live := func(w state) state { return w.waiting(at(foreign, -270), at(next, 350)).renewed(at(foreign, 30)) }
-	passed := func(w state) state { return w.waiting(at(next, 350)).renewed() }
+	passed := func(w state) state { return w.waiting(at(next, 51)).renewed() }
 	wakesNext, wakesLive := says{toWaiter(next)}, says{toWaiter(foreign)}
 	forced := luacall.Release{Held: true, Freed: true}
 	runRows(t, []row{
@@ -39,6 +39,9 @@ func TestFairHeadIsJudgedByItsRenewedDeadline(t *testing.T) {
 		{"a forced release drops a frozen head", frozen(hadOnce), steps{fairForceRelease, forced}, passed(nobody), wakesNext},
 		{"a hand-off drops a frozen head", frozen(hadOnce), steps{fairHandOff(own, next), taken}, holds(next, 1), nil},
 		{"a minimum hold drops a frozen head", frozen(hadOnce), steps{fairKeep(own, third), remains}, passed(holds(third, 1)), wakesNext},
+		{"a frozen head takes no time from a waiter that was not behind its queue deadline",
+			hadOnce.waiting(at(foreign, 299), at(next, 100)).renewed(at(foreign, -1)),
+			steps{fairRelease(own, 0), freed}, nobody.waiting(at(next, 100)), wakesNext},
 
 		{"an attempt keeps a live head", live(nobody), steps{ask(next), heldFor(time.Second)}, live(nobody), nil},
 		{"a release keeps a live head", live(hadOnce), steps{fairRelease(own, 0), freed}, live(nobody), wakesLive},

@@ -1,6 +1,6 @@
 -- catchUp brings the queue deadlines up to date. It subtracts the milliseconds that earlier grants
 -- have summed in KEYS[deferred] (see advance.lua), and returns the subtracted amount. Needs
--- fair/fragments/move_deaths.lua.
+-- move_deaths.lua and deferred.lua.
 --
 -- To avoid dropping a live head, catchUp never moves the head's deadline before the time "from"
 -- plus the head's wait time. The full sum could be too much in two cases. The head may not have
