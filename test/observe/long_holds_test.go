@@ -133,10 +133,15 @@ func TestHangIsLoggedSoonAfterTheUsualLengthAndExcusesNoSecondHang(t *testing.T)
 func TestSecondHangOfANamedOwnerIsLoggedAsSoonAsTheFirst(t *testing.T) {
 	t.Parallel()
 	lines := play(t, plainLock, 0, func(s *scene) {
-		s.knock(3*time.Second, 2*time.Second)
-		for _, hang := range []time.Duration{45 * time.Second, 46 * time.Second} {
-			_ = redlatch.Run(redlatch.WithThreadID(s.ctx, 7), s.kind(s.pod, "l"), s.workFor(hang))
-			time.Sleep(2 * time.Minute)
+		// The calls end before the first hold does, so no reading sees the lock free.
+		for _, firstCall := range []time.Duration{0, 40 * time.Second} {
+			hold := fixture.TakeAs(t, redlatch.WithThreadID(s.ctx, 7), s.kind(s.pod, "l"))
+			time.Sleep(firstCall)
+			for range 7 {
+				_, _ = s.kind(s.peer, "l").Lock(s.ctx, redlatch.WithWait(5*time.Second))
+			}
+			time.Sleep(time.Minute)
+			fixture.Release(t, hold)
 		}
 	})
 	assert.Len(t, lines, 2)
