@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/redlatch/redlatch/internal/clock"
+	"github.com/redlatch/redlatch/internal/luacall"
 )
 
 func TestUsualAgeIsWhatTwoRecentHoldsHaveReached(t *testing.T) {
@@ -23,4 +24,13 @@ func TestUsualAgeIsWhatTwoRecentHoldsHaveReached(t *testing.T) {
 	}
 	assert.Equal(t, 40*time.Second, ended.usualAge(0))
 	assert.Len(t, ended, maxEndedHolds)
+}
+
+func TestHoldContinuesOnlyIfItsRecordHasAgedWithTheClock(t *testing.T) {
+	t.Parallel()
+	first := oldestHolder{holder: "a:7", Record: luacall.Record{Age: 30 * time.Second}}
+	for age, continues := range map[time.Duration]bool{10 * time.Second: false, 40 * time.Second: false, 148 * time.Second: true} {
+		later := oldestHolder{holder: "a:7", Record: luacall.Record{Age: age}, readAt: clock.Instant(2 * time.Minute)}
+		assert.Equal(t, continues, first.continuesAs(&later), age)
+	}
 }
