@@ -23,6 +23,9 @@ import (
 func TestWorkTakesANewLockOnlyWithoutOwner(t *testing.T) {
 	inWorld(t, func(t *testing.T, w world) {
 		c := w.client
+		// Once the client has probed its server, a multi-lock takes its members with one script.
+		require.NoError(t, redlatch.Run(t.Context(), multilock.New(rlock.New(c, "pair1"), rlock.New(c, "pair2")), nothing))
+		time.Sleep(time.Second)
 		hold, err := rlock.New(c, "ticket").Lock(t.Context())
 		require.NoError(t, err)
 		ticket, err := hold.Detach(t.Context(), time.Hour)
