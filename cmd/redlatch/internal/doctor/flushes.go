@@ -12,7 +12,7 @@ import (
 // right is optional where nobody flushes, and nobody can grant a command that a server or a proxy
 // lacks.
 func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
-	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL a lock can have two owners for up to 3 s: "
+	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL Go holders can work on for up to 3 s: "
 	switch err := s.Topology.ProbeFlushes(ctx, n); {
 	case err == nil:
 		return []Finding{{Level: Fine, Text: "Flushes are announced, so Go holders learn of FLUSHDB and FLUSHALL at once."}}
