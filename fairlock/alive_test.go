@@ -57,6 +57,39 @@ func TestWaiterRenewsItsDeadlineWithItsUsualPolls(t *testing.T) {
 	}
 }
 
+// On a busy lock, the other calls have short wait limits too, and fail for as long as it is blocked.
+func TestFrozenWaiterBlocksNoLongerThanItWouldHaveWaited(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s := redistest.Start(t)
+		relay := redistest.NewRelay(t, s)
+		lock := fairlock.New(fixture.Open(t, s.URL()), name)
+		hold := fixture.Take(t, lock)
+		enqueue(t, s, 1, fairlock.New(fixture.Open(t, relay.URL()), name), redlatch.WithWait(3*time.Second))
+		fixture.Until(t, func() bool { return len(s.Channels(t)) > 0 })
+		relay.OnRequest(func([]string) redistest.Action { return redistest.SwallowRequest() })
+		fixture.Release(t, hold)
+		frozen := time.Now()
+		fixture.Release(t, fixture.Take(t, lock, redlatch.WithWait(time.Minute)))
+		require.InDelta(t, 4, time.Since(frozen).Seconds(), 0.5)
+		relay.OnRequest(func([]string) redistest.Action { return redistest.Pass() })
+	})
+}
+
+// Grants in Redisson 4.9.0 can move a queue deadline into the past, while the renewed one holds.
+func TestCrashedWaiterIsRemovedEarlyAfterItsQueueDeadline(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s, client := fixture.StartServer(t)
+		crashed := clock(t, s)
+		plant(t, s, strangers[0], crashed.Add(-270*time.Second))
+		s.Do(t, "ZADD", alive, strconv.FormatInt(crashed.Add(30*time.Second).UnixMilli(), 10), strangers[0])
+		fixture.Release(t, fixture.Take(t, fairlock.New(client, name), redlatch.WithWait(time.Minute)))
+		require.InDelta(t, 13, clock(t, s).Sub(crashed).Seconds(), 1.5)
+		fixture.AwaitNothingLeft(t, s)
+	})
+}
+
 // All renewed deadlines pass during the outage, so the first request after it drops live waiters.
 func TestWaitersAreServedSoonAfterAnOutageOfAMinute(t *testing.T) {
 	t.Parallel()

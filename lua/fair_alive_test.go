@@ -29,7 +29,7 @@ func withoutAliveKey(ask call) call {
 func TestFairHeadIsJudgedByItsRenewedDeadline(t *testing.T) {
 	frozen := func(w state) state { return w.waiting(at(foreign, 299), at(next, 350)).renewed(at(foreign, -1)) }
 	live := func(w state) state { return w.waiting(at(foreign, -270), at(next, 350)).renewed(at(foreign, 30)) }
-	passed := func(w state) state { return w.waiting(at(next, 51)).renewed() }
+	passed := func(w state) state { return w.waiting(at(next, 151)).renewed() }
 	wakesNext, wakesLive := says{toWaiter(next)}, says{toWaiter(foreign)}
 	forced := luacall.Release{Held: true, Freed: true}
 	runRows(t, []row{
@@ -43,11 +43,16 @@ func TestFairHeadIsJudgedByItsRenewedDeadline(t *testing.T) {
 			hadOnce.waiting(at(foreign, 299), at(next, 100)).renewed(at(foreign, -1)),
 			steps{fairRelease(own, 0), freed}, nobody.waiting(at(next, 100)), wakesNext},
 
+		{"a frozen head takes no time of the holder's lease", others.waiting(at(foreign, 90), at(next, 390)).renewed(at(foreign, -1)),
+			steps{ask(own), heldFor(old)}, others.waiting(at(next, 390)).renewed(), nil},
+
 		{"an attempt keeps a live head", live(nobody), steps{ask(next), heldFor(time.Second)}, live(nobody), nil},
 		{"a release keeps a live head", live(hadOnce), steps{fairRelease(own, 0), freed}, live(nobody), wakesLive},
 		{"a forced release keeps a live head", live(hadOnce), steps{fairForceRelease, forced}, live(nobody), wakesLive},
 		{"a hand-off keeps a live head", live(hadOnce), steps{fairHandOff(own, next), heldFor(0)}, live(hadOnce), nil},
 		{"a refusal says when that deadline passes", live(hadOnce), steps{ask(next), heldFor(30 * time.Second)}, live(hadOnce), nil},
+		{"but asks for no retry before the queue deadline", others.waiting(at(next, 60)).renewed(at(next, 3)),
+			steps{ask(own), heldFor(time.Minute)}, others.waiting(at(next, 60)).renewed(at(next, 3)), nil},
 		{"the repair keeps a live head without a queue deadline", nobody.waiting(waiter{foreign, never}).renewed(at(foreign, 30)),
 			steps{ask(own), heldFor(time.Second)}, nobody.waiting(at(foreign, 5)).renewed(at(foreign, 30)), nil},
 		{"the grant to a head that has outlived its queue deadline gives those behind it their time again", live(nobody),
@@ -65,7 +70,7 @@ func TestFairAttemptRenewsItsDeadline(t *testing.T) {
 			held.waiting(at(own, 150)).renewed(at(own, 150)), nil},
 		{"not if it does not wait", held, steps{ask(own), heldFor(old)}, held.renewed(), nil},
 		{"and stays behind a renewed head for older clients", held.waiting(at(foreign, 330), at(own, -60)).renewed(at(foreign, 30)),
-			steps{poll(own), heldFor(30 * time.Second)},
+			steps{poll(own), heldFor(old)},
 			held.waiting(at(foreign, 330), at(own, 380)).renewed(at(foreign, 30), at(own, 20)), nil},
 		{"as the head that has missed its renewals, and keeps its place", held.waiting(at(own, 60), at(next, 110)).renewed(at(own, -30)),
 			steps{poll(own), heldFor(old)}, held.waiting(at(own, 60), at(next, 110)).renewed(at(own, 20)), nil},

@@ -23,8 +23,9 @@ local function readNote()
 end
 
 -- writeNote stores the record that readNote reads; "at" is the current time. The record expires at
--- the head's deadline, because the head is then dropped from the queue anyway.
+-- the head's queue deadline, because the head is then dropped from the queue anyway. But it lasts
+-- at least 30 seconds, because a head can outlive that deadline by its renewed one.
 local function writeNote(note, at)
     local text = string.format('%.0f %.0f %.0f %.0f ', note.since, note.looked, note.called, note.death)
-    redis.call('set', KEYS[5], text .. note.head, 'px', string.format('%.0f', math.max(note.death - at, 1)))
+    redis.call('set', KEYS[5], text .. note.head, 'px', string.format('%.0f', math.max(note.death - at, 30000)))
 end
