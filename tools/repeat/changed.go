@@ -17,9 +17,9 @@ import (
 
 var testName = regexp.MustCompile(`^(Test|Example|Fuzz)[\pL\pN_]*$`)
 
-// changedTests returns, by folder, the tests of the working tree that differ from those of a commit.
-// A test also counts if it names a helper, table or constant of its folder's test files that
-// differs. Code that has only moved to another file of its folder does not count.
+// changedTests returns, by folder, the tests of the working tree that differ from those of a
+// commit. A test also counts if it names a helper, table or constant of its folder's test files
+// that differs. Code that has only moved to another file of its folder does not count.
 func changedTests(root, commit string) (map[string][]string, error) {
 	before, err := replacedDeclarations(root, commit)
 	if err != nil {
