@@ -57,7 +57,7 @@ func TestWaiterRenewsItsDeadlineWithItsUsualPolls(t *testing.T) {
 	}
 }
 
-// On a busy lock, the other calls have short wait limits too, and fail for as long as it is blocked.
+// The other calls on a busy lock have short wait limits too, and fail while the lock is blocked.
 func TestFrozenWaiterBlocksNoLongerThanItWouldHaveWaited(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
