@@ -101,6 +101,9 @@ func passesOverFrozen(t *testing.T, on *topology, freezesGo bool) {
 	require.NoError(t, syscall.Kill(pid, syscall.SIGSTOP))
 	thaw := func() { _ = syscall.Kill(pid, syscall.SIGCONT) }
 	defer thaw()
+	// On a busy machine, a thread can run on after the signal, and take the lock.
+	_, err := syscall.Wait4(pid, nil, syscall.WUNTRACED, nil)
+	require.NoError(t, err)
 	frozen := time.Now()
 	release(t, holder)
 	e := <-entered
@@ -108,8 +111,10 @@ func passesOverFrozen(t *testing.T, on *topology, freezesGo bool) {
 	require.Less(t, e.at.Sub(frozen), blocksFor+3*late, "the frozen waiter has kept the free lock")
 
 	thaw()
-	require.Eventually(t, func() bool { return slices.Contains(f.fairQueue(t), victim.field()) }, patience, lookEvery)
-	require.Empty(t, thawed, "two holders")
+	require.Eventually(t, func() bool { return slices.Contains(f.fairQueue(t), victim.field()) || len(thawed) > 0 }, patience, lookEvery)
+	if len(thawed) > 0 {
+		t.Fatalf("the thawed waiter's call has ended beside another holder, with the error %v", (<-thawed).err)
+	}
 	release(t, next)
 	require.NoError(t, (<-thawed).err)
 	require.NoError(t, victim.unlock(ctx))
