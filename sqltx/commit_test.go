@@ -142,6 +142,23 @@ func TestSilentCommitFreesOnlyALockWhoseRowsStopTheNextHolder(t *testing.T) {
 	})
 }
 
+// The rows of a transaction do not stop the next holder of a lock around that transaction.
+func TestSlowCommitKeepsAnOuterLock(t *testing.T) {
+	inWorld(t, func(t *testing.T, w world) {
+		w.commitTakes = time.Minute
+		rows := inRows[int](w, "row:", "rows")
+		under := func(outer redlatch.Locker) error {
+			return redlatch.Run(w.within(time.Second), outer, func(ctx context.Context) error {
+				return w.db.Run(ctx, rows.Locker(1), w.work)
+			})
+		}
+		for _, outer := range []redlatch.Locker{w.lock, rows.Locker(1, 2), semaphore.NewExpirable(w.client, "calls", semaphore.Total(1))} {
+			require.NoError(t, under(outer), outer.Name())
+		}
+		require.ErrorIs(t, under(rows.Locker(1)), sqltx.ErrMaybeCommitted, "the row protects the transaction's own lock")
+	})
+}
+
 // mySQL is a Pool with isolation levels, whose admissions all succeed.
 type mySQL struct {
 	*database
