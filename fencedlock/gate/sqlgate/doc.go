@@ -119,6 +119,8 @@
 //     table's definition. Otherwise, and for a view, each row takes its own statement. New rows or
 //     equal tokens cost two more statements. A gate remembers the index's name, so restart your
 //     services if you move the primary key to another column, or they lock the whole table.
+//   - MySQL 8.4 refuses the prepared statement if the key's character set is ascii or latin1. With
+//     go-sql-driver, interpolateParams=true avoids that.
 //   - On SQLite, which has no round trips, each row takes its own statement.
 //
 // # Automatic timestamps on MySQL
