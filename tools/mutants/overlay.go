@@ -8,8 +8,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
+
+var packageClause = regexp.MustCompile(`(?m)^package (\w+)`)
 
 // overlay is the file for the flag -overlay of go test: which files stand in for others.
 type overlay struct{ Replace map[string]string }
@@ -88,14 +91,14 @@ func mutate(read func(file string) (string, error)) (files map[string]string, er
 			misfits = append(misfits, fmt.Errorf("rule %q: %w", r.name, err))
 			continue
 		}
-		folder := filepath.Dir(r.file)
 		if strings.HasSuffix(r.file, ".lua") {
 			delete(files, r.file)
 			fmt.Fprintf(&scripts, "if %s && file == %q {\ntext = strings.Replace(text, %q, %q, 1)\n}\n",
 				out, strings.TrimPrefix(r.file, "lua/"), r.from, r.to)
 			continue
 		}
-		files[filepath.Join(folder, "mutant.go")] = fmt.Sprintf(isOut, filepath.Base(folder), "")
+		name := packageClause.FindStringSubmatch(files[r.file])[1]
+		files[filepath.Join(filepath.Dir(r.file), "mutant.go")] = fmt.Sprintf(isOut, name, "")
 	}
 	if len(misfits) > 0 {
 		return nil, errors.Join(misfits...)
