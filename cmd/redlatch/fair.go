@@ -29,9 +29,10 @@ func newFairDrop(std cli.Stdio) *cobra.Command {
 		Use:   "drop NAME OWNER",
 		Short: "Remove a waiter from the queue of a fair lock",
 		Long: `drop removes a waiter from the queue of the fair lock NAME. If the lock is free,
-it wakes the next one. Use it for a waiter that was killed: the others would
-wait for it for up to 5 minutes. "redlatch inspect NAME" shows the queue. A
-waiter that is alive after all joins the queue again, at its end.
+it wakes the next one. Use it for a waiter that was killed or is paused. The
+others would wait for it for up to 30 s, or for 5 minutes beside a Redisson
+before 4.9.0. "redlatch inspect NAME" shows the queue. A waiter that is alive
+after all joins the queue again, at its end.
 
 The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`,
 		Example: "  redlatch fair drop order:1001 8743c9c0-0795-4907-87fd-6c719a6b4586:47",

@@ -19,7 +19,7 @@ func TestToolKnowsRenewedDeadlinesAndWorksWithoutTheirKey(t *testing.T) {
 	const alive, java = "redisson_lock_alive:{app:job}", "8743c9c0-0795-4907-87fd-6c719a6b4586:"
 	server := redistest.Start(t)
 	for _, user := range []string{"older", "newer"} {
-		rule := "on >word &* +@all ~app:* ~{app:* ~redisson_lock_[qt]* ~redisson_lock__* ~redisson_[rsuc]*"
+		rule := "on >word &* +@all -acl ~app:* ~{app:* ~redisson_lock_[qt]* ~redisson_lock__* ~redisson_[rsuc]*"
 		server.Do(t, append([]string{"ACL", "SETUSER", user}, strings.Fields(rule)...)...)
 	}
 	server.Do(t, "ACL", "SETUSER", "newer", "~redisson_lock_alive:{app:*")
@@ -52,6 +52,8 @@ func TestToolKnowsRenewedDeadlinesAndWorksWithoutTheirKey(t *testing.T) {
 	run("fair", "drop", "--redis", newer, "app:job", java+"2")
 	require.Equal(t, []string{java + "3"}, server.Do(t, "ZRANGE", alive, "0", "-1").Texts())
 	run("unlock", "--force", "--redis", older, "app:job")
+	service(t, server, "SUBSCRIBE redisson_lock__channel:{app:job}:"+java+"3")
+	require.Regexp(t, `(?s)probably paused.*redlatch fair drop .*`+java+"3", run("inspect", "--redis", newer, "app:job"))
 	run("fair", "drop", "--redis", older, "app:job", java+"3")
 	require.Equal(t, []string{alive}, server.Snapshot(t).Keys())
 }

@@ -58,7 +58,7 @@ func (t *Topology) noteAliveKeyDenied(key string) {
 		return
 	}
 	t.log.Warn("the user's ACL forbids a key of the fair lock, so waiters can lose their place, and Redisson 4.9 gets no fair lock; "+
-		"add ~"+config.AlivePrefix+":* to the rule, or for a tenant the same pattern as for "+config.TimeoutPrefix, "key", key)
+		"add ~"+config.AlivePrefix+":* to the rule, or ~"+config.AlivePrefix+":{app:* for a tenant with the prefix app:", "key", key)
 	t.routingMu.Lock() // see Close
 	defer t.routingMu.Unlock()
 	if t.life.Err() == nil {
