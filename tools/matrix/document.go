@@ -140,7 +140,7 @@ func describeDifferences(b *strings.Builder) {
 	}
 }
 
-// releases are those that a difference is about.
+// releases describes the releases of Redisson and the topology that have the difference.
 func (d *difference) releases() string {
 	var bounds []string
 	if d.from != "" {

@@ -61,7 +61,7 @@ type Work func(ctx context.Context, tx transaction) error
 
 // transaction is an open transaction of any driver. Its statements have "?" for each argument.
 type transaction interface {
-	numbers(ctx context.Context, query string, args []any) ([]int64, error)
+	queryInts(ctx context.Context, query string, args []any) ([]int64, error)
 	exec(ctx context.Context, statement string, args []any) error
 }
 
@@ -149,7 +149,7 @@ func (t standardTx) spelling(statement string) string {
 	return statement
 }
 
-func (t standardTx) numbers(ctx context.Context, query string, args []any) (all []int64, err error) {
+func (t standardTx) queryInts(ctx context.Context, query string, args []any) (all []int64, err error) {
 	rows, err := t.tx.QueryContext(ctx, t.spelling(query), args...)
 	if err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func openPgx(ctx context.Context, dsn string) (Pool, error) {
 
 type pgxTx struct{ tx pgx.Tx }
 
-func (t pgxTx) numbers(ctx context.Context, query string, args []any) ([]int64, error) {
+func (t pgxTx) queryInts(ctx context.Context, query string, args []any) ([]int64, error) {
 	rows, err := t.tx.Query(ctx, numbered(query), args...)
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ func openGORM(db *sql.DB, dialector gorm.Dialector) (Pool, error) {
 // gormTx needs no context, because its *gorm.DB has that of the work.
 type gormTx struct{ tx *gorm.DB }
 
-func (t gormTx) numbers(_ context.Context, query string, args []any) (all []int64, err error) {
+func (t gormTx) queryInts(_ context.Context, query string, args []any) (all []int64, err error) {
 	err = t.tx.Raw(query, args...).Scan(&all).Error
 	return all, err
 }

@@ -110,7 +110,7 @@ func (s Statements) On(keys []int64) Work {
 		args[i] = key
 	}
 	return func(ctx context.Context, tx transaction) error {
-		stock, err := tx.numbers(ctx, s.Read, args)
+		stock, err := tx.queryInts(ctx, s.Read, args)
 		if err != nil {
 			return err
 		}
