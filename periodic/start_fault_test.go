@@ -14,11 +14,11 @@ import (
 	"github.com/redlatch/redlatch/periodic"
 )
 
-// The first pod starts long after a due time, and marks that time. It reads three marks, and then
-// takes and releases one.
+// The first pod starts long after a due time, and marks that time. It sends two queries at its
+// start, reads three marks, and then takes and releases one.
 func TestOneErrorAtALateStartCostsNoRun(t *testing.T) {
 	t.Parallel()
-	for failing := range int32(5) {
+	for failing := range int32(7) {
 		t.Run(fmt.Sprint("script ", failing), func(t *testing.T) {
 			t.Parallel()
 			virtual(t, func(t *testing.T) {
