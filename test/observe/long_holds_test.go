@@ -133,8 +133,9 @@ func TestHangIsLoggedSoonAfterTheUsualLengthAndExcusesNoSecondHang(t *testing.T)
 func TestSecondHangOfANamedOwnerIsLoggedAsSoonAsTheFirst(t *testing.T) {
 	t.Parallel()
 	lines := play(t, plainLock, 0, func(s *scene) {
-		// The calls end before the first hold does, so no reading sees the lock free.
-		for _, firstCall := range []time.Duration{0, 40 * time.Second} {
+		// The calls end before the first hold does, so no reading sees the lock free. The second
+		// hold is older at its first reading than the first hold was at its last reading.
+		for _, firstCall := range []time.Duration{0, 70 * time.Second} {
 			hold := fixture.TakeAs(t, redlatch.WithThreadID(s.ctx, 7), s.kind(s.pod, "l"))
 			time.Sleep(firstCall)
 			for range 7 {
@@ -144,7 +145,8 @@ func TestSecondHangOfANamedOwnerIsLoggedAsSoonAsTheFirst(t *testing.T) {
 			fixture.Release(t, hold)
 		}
 	})
-	assert.Len(t, lines, 2)
+	require.Len(t, lines, 2)
+	assert.LessOrEqual(t, ageIn(t, lines[1]), 90*time.Second)
 }
 
 func slowExport(ctx context.Context) error {
