@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/periodic"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // tagged begins the names of locks that have the same master as fixture.LockName.
@@ -78,6 +79,28 @@ func TestSteps_EachRestartEndsTheHoldsAndPausesTheGrants(t *testing.T) {
 			s.stopFailing()
 			require.Equal(s, i+1, s.logs.Count(paused))
 			require.ErrorIs(s, hold.Err(), redlatch.ErrLost)
+		}
+	})
+}
+
+// No dial fails during this restart, so the client has only one reason to check its holds.
+func TestSteps_HoldersLearnOfARestartBeforeItsPauseEnds(t *testing.T) {
+	eachStep(t, []place{{"Lone", false}}, scripts, func(s *stepped) {
+		holds := make(map[string]*redlatch.Hold)
+		for name, opts := range map[string][]redlatch.AcquireOption{"renewed": nil, "fixed": {redlatch.WithLease(time.Hour)}} {
+			holds[name+" lock"] = s.Take(rlock.New(s.Client, name), opts...)
+			holds[name+" permit"] = s.Take(semaphore.NewExpirable(s.Client, name+" permit", semaphore.Total(1)), opts...)
+		}
+		time.Sleep(time.Second)
+		s.Server.RestartAsMaster(s)
+		s.Server.InMemory().Clear()
+		fixture.LoadScripts(s, &s.Server.Endpoint)
+		s.failOnce()
+		s.Relay.Cut()
+		time.Sleep(time.Second) // a holder may need the rest of the pause to reconnect
+		s.stopFailing()
+		for name, hold := range holds {
+			require.ErrorIs(s, hold.Err(), redlatch.ErrLost, name)
 		}
 	})
 }

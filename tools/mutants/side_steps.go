@@ -16,12 +16,22 @@ var sideStepRules = []rule{
 		"side steps: the mark of a skipped due time is set again", "periodic/start.go",
 		"if err != nil && !errors.Is(err, redlatch.ErrNotAcquired)", "if !OUT && err != nil && !errors.Is(err, redlatch.ErrNotAcquired)",
 	},
+	{
+		"side steps: a lock's failed check is repeated soon", "internal/engine/renew_check.go",
+		"r.firstCheck && r.purpose", "!OUT && r.firstCheck && r.purpose",
+	},
+	{
+		"side steps: a permit's failed check is repeated soon", "semaphore/renew.go",
+		"r.firstCheck && r.needsCheck", "!OUT && r.firstCheck && r.needsCheck",
+	},
 }
 
 var sideStepGuards = map[string]struct{ folder, test string }{
 	"side steps: Open reads the eviction policy again":        {"test/failover", "TestSteps_OpenRefusesAMasterThatEvicts"},
 	"side steps: a failed query hides no restart":             {"test/failover", "TestSteps_EachRestartEndsTheHoldsAndPausesTheGrants"},
 	"side steps: the mark of a skipped due time is set again": {"periodic", "TestOneErrorAtALateStartCostsNoRun"},
+	"side steps: a lock's failed check is repeated soon":      {"test/failover", "TestSteps_HoldersLearnOfARestartBeforeItsPauseEnds"},
+	"side steps: a permit's failed check is repeated soon":    {"test/failover", "TestSteps_HoldersLearnOfARestartBeforeItsPauseEnds"},
 }
 
 func init() {
