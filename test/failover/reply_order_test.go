@@ -65,6 +65,7 @@ type raceRun struct {
 
 func (r race) run(t *testing.T) {
 	t.Run(fmt.Sprint(r.way, ", ", r.kind, ", ", r.steps), func(t *testing.T) {
+		t.Parallel()
 		fixture.Virtual(t, func(t *testing.T) {
 			run := r.begin(t)
 			for _, step := range r.steps {
@@ -275,7 +276,7 @@ func randomRace(random *rand.Rand, way string) race {
 func TestRepliesInAnyOrderLeaveTheLockToItsTrueHolder(t *testing.T) {
 	t.Parallel()
 	for i, way := range []string{byFirstGrant, byReentry, byMultiLock, byHandOff, byTicket} {
-		random := rand.New(rand.NewPCG(seed.Of(t), uint64(i))) //nolint:gosec // i is not negative
+		random := rand.New(rand.NewPCG(seed.Of(t), uint64(i)))
 		for range size.Of(40, 600) {
 			randomRace(random, way).run(t)
 		}

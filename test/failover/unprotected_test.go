@@ -107,6 +107,7 @@ func TestLog_TakesTheTargetOfAMovingSlotForNoReplica(t *testing.T) {
 		"listed":  {"connected_slaves:1\r\nslave0:ip=127.0.0.1,port=1,state=online,offset=7,lag=0", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				cluster, logs := redistest.StartCluster(t, redistest.WithReplicas(0), redistest.WithRelays()), &fixture.LogBuffer{}
 				master, moved := cluster.MasterOf(t, "order"), time.Now().Add(3*time.Second)

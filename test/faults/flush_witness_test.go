@@ -93,7 +93,10 @@ func eachHolder(t *testing.T, test func(t *testing.T, newLock fixture.MakeLock))
 	kinds := fixture.EveryKind()
 	kinds["permit"] = newPermit
 	for kind, newLock := range kinds {
-		t.Run(kind, func(t *testing.T) { fixture.Virtual(t, func(t *testing.T) { test(t, newLock) }) })
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			fixture.Virtual(t, func(t *testing.T) { test(t, newLock) })
+		})
 	}
 }
 
@@ -134,6 +137,7 @@ func TestWitnessClearsNoRequestThatWasSentBeforeItsReply(t *testing.T) {
 	for kind, newLock := range map[string]fixture.MakeLock{"lock": fixture.EveryKind()["plain"], "permit": newPermit} {
 		for _, replyAfter := range []time.Duration{0, time.Second} {
 			t.Run(fmt.Sprint(kind, ", ", replyAfter), func(t *testing.T) {
+				t.Parallel()
 				fixture.Virtual(t, func(t *testing.T) {
 					f := newFlushed(t, redistest.Pass())
 					flushAnotherDatabase(f.server)
@@ -225,6 +229,7 @@ func TestFailedReadOfAWitnessIsRepeatedAndChecksNothingElse(t *testing.T) {
 	} {
 		for kind, newLock := range map[string]fixture.MakeLock{"lock": fixture.EveryKind()["plain"], "permit": newPermit} {
 			t.Run(name+", "+kind, func(t *testing.T) {
+				t.Parallel()
 				fixture.Virtual(t, func(t *testing.T) {
 					f := newFlushed(t, c.tracking)
 					holds := f.take(20, newLock, longLease)
@@ -256,6 +261,7 @@ func TestFlushIsNoticedAfterTheFirstRequestForAnnouncementsHasFailed(t *testing.
 		"cut":  {redistest.CutRequest(), unannouncedWithin},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				server := redistest.Start(t)
 				relay := redistest.NewRelay(t, server)

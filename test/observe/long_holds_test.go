@@ -107,7 +107,7 @@ func TestHangIsLoggedSoonAfterTheUsualLengthAndExcusesNoSecondHang(t *testing.T)
 				t.Parallel()
 				lines := play(t, exclusiveKinds(t)[name], 5*time.Minute, func(s *scene) {
 					var hangs atomic.Bool
-					s.serve(func(ctx context.Context) error {
+					s.serve(func(context.Context) error {
 						if hangs.Swap(false) {
 							return s.sleep(3 * time.Minute)
 						}

@@ -84,7 +84,7 @@ func repeat(ctx context.Context, o options, out io.Writer) error {
 	}
 	q := &queue{options: o, out: out, scratch: scratch, unbuilt: suites}
 	q.work(ctx)
-	q.summarize()
+	q.printRates()
 	if q.failures > 0 {
 		return errFailures
 	}

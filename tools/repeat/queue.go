@@ -157,8 +157,8 @@ func (q *queue) keepFailure(folder, name string, output []byte) {
 	}
 }
 
-// summarize prints the rate of each test that has failed, and how much has run.
-func (q *queue) summarize() {
+// printRates prints the rate of each test that has failed, and how much has run.
+func (q *queue) printRates() {
 	slices.SortStableFunc(q.tests, func(a, b *test) int { return cmp.Compare(a.runs, b.runs) })
 	var runs []int
 	total, skipped := 0, 0

@@ -97,7 +97,7 @@ func (t Table) postgresStatements(batch []claim) (statements, bool) {
 // mySQLStatements sends each key and token as an argument. Claims with the token 0 fill the batch
 // up to a power of two, because GORM's PrepareStmt keeps a prepared statement for each text.
 func (t Table) mySQLStatements(batch []claim, known *definition) statements {
-	size := 1 << bits.Len(uint(len(batch)-1)) //nolint:gosec // a batch is not empty
+	size := 1 << bits.Len(uint(len(batch)-1))
 	args := make([]any, 0, 2*size)
 	var claims strings.Builder
 	claims.WriteString("(SELECT s.{key} k, 0 token, 0 n FROM {table} s WHERE FALSE")

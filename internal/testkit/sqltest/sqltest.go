@@ -181,8 +181,8 @@ func StartMySQL() (s *Server, err error) {
 	}
 	if strings.Contains(string(version), "MariaDB") {
 		s.Name = "MariaDB"
-		args = append(args, "--skip-grant-tables", "--skip-name-resolve", "--skip-sync-frm", "--innodb-log-file-size=8M")
-		args = append(args, "--innodb-file-per-table=0") // faster, but MySQL would refuse partitions
+		args = append(args, "--skip-grant-tables", "--skip-name-resolve", "--skip-sync-frm", "--innodb-log-file-size=8M",
+			"--innodb-file-per-table=0") // faster, but MySQL would refuse partitions
 	} else {
 		args = append(args, "--mysqlx=OFF")
 		if err := s.initialise(program, append(args, "--initialize-insecure")...); err != nil {
