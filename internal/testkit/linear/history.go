@@ -47,6 +47,24 @@ func (h *History) Len() int {
 	return len(h.calls)
 }
 
+// String lists all calls in the order of their beginnings, also the waits that Check leaves out.
+func (h *History) String() string {
+	h.mu.Lock()
+	calls := slices.SortedFunc(slices.Values(h.calls), func(a, b porcupine.Operation) int { return int(a.Call - b.Call) })
+	h.mu.Unlock()
+	var b strings.Builder
+	for _, op := range calls {
+		b.WriteString(line(op, calls[0].Call))
+	}
+	return b.String()
+}
+
+// line describes a call, with its times in milliseconds since start.
+func line(op porcupine.Operation, start int64) string {
+	return fmt.Sprintf("  %9.3f … %9.3f ms  %s\n", float64(op.Call-start)/1000, float64(op.Return-start)/1000,
+		describe(op.Input.(Call), op.Output.(Answer)))
+}
+
 // Check judges what was recorded so far, and looks for an order no longer than limit (0: without
 // limit). It returns nil when there is one, ErrImpossible with the place at which the best attempt
 // ends, ErrUndecided, or ErrUnusable with the reason.
@@ -96,17 +114,13 @@ func explain(m Model, calls []porcupine.Operation, tried [][]porcupine.Operation
 	}
 	start := slices.MinFunc(calls, func(a, b porcupine.Operation) int { return int(a.Call - b.Call) }).Call
 	var b strings.Builder
-	line := func(op porcupine.Operation) {
-		fmt.Fprintf(&b, "  %9.3f … %9.3f ms  %s\n", float64(op.Call-start)/1000, float64(op.Return-start)/1000,
-			describe(op.Input.(Call), op.Output.(Answer)))
-	}
 	fmt.Fprintf(&b, "%d of %d calls can be put in order, the last of them\n", len(best), len(calls))
 	for _, op := range best[max(0, len(best)-shown):] {
-		line(op)
+		b.WriteString(line(op, start))
 	}
 	fmt.Fprintf(&b, "then: %s; none of these can come next\n", m.checked.DescribeState(state))
 	for _, op := range next(calls, best) {
-		line(op)
+		b.WriteString(line(op, start))
 	}
 	return b.String()
 }
