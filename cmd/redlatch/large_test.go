@@ -220,7 +220,9 @@ func TestMarksOfJobsAreCountedUnlessTheyAreAskedFor(t *testing.T) {
 			require.Contains(t, stdout, "\n"+name+" ")
 		}
 		require.NotRegexp(t, `report:|\.5Z`, stdout)
-		require.Equal(t, fmt.Sprintf("redlatch: marks of jobs, left out: %d; a pattern such as '*' lists them\n", marks), stderr)
+		// The long leases look like the marks of an earlier release, which get a warning.
+		require.Regexp(t, fmt.Sprintf(`^(redlatch: .* from an earlier release; .*\n)?`+
+			`redlatch: marks of jobs, left out: %d; a pattern such as '\*' lists them\n$`, marks), stderr)
 		stdout, stderr = says(t, server, append(command, "report*")...)
 		require.Contains(t, stdout, "\nreport:2")
 		require.Empty(t, stderr)
