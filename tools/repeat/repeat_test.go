@@ -120,6 +120,16 @@ func TestLeak(t *testing.T) { leaked = true }
 	requireReport(t, o, errFailures, "FAIL p TestLeak: 1 of 1 runs")
 }
 
+func TestTestsThatTestMainLeavesOutCountAsSkipped(t *testing.T) {
+	t.Parallel()
+	o := module(t, `
+func TestMain(m *testing.M) { if os.Args[len(os.Args)-1] == "-test.list=." { m.Run() } }
+func TestLong(t *testing.T) { t.Fail() }
+`)
+	o.count = 3
+	requireReport(t, o, nil, "0 runs of 0 tests, 0 failed; 1 tests skip")
+}
+
 func TestBrokenBuildFailsAndOtherPackagesStillRun(t *testing.T) {
 	t.Parallel()
 	o := module(t, `func TestSound(t *testing.T) {}`)

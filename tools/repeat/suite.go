@@ -65,7 +65,7 @@ func (s *suite) run(ctx context.Context, name string, runs int, limit time.Durat
 	switch {
 	case err == nil && passed == runs, ctx.Err() != nil && count("FAIL") == 0:
 		return batch{runs: min(passed, runs)}
-	case err == nil && count("SKIP") > 0:
+	case err == nil && (count("SKIP") > 0 || len(output) == 0): // a TestMain can leave out all tests
 		return batch{runs: passed, skipped: true}
 	}
 	output = fmt.Appendf(output, "\n%s %s: %d of %d runs have passed, and the process has ended with: %v\n", s.folder, name, passed, runs, err)
