@@ -72,12 +72,8 @@ func (h *History) Check(m Model, limit time.Duration) error {
 	h.mu.Lock()
 	calls := slices.Clone(h.calls)
 	h.mu.Unlock()
-	var telling []porcupine.Operation
 	for _, op := range calls {
 		c, a := op.Input.(Call), op.Output.(Answer)
-		if c.Act != Acquire || c.Wait == 0 || a.OK {
-			telling = append(telling, op) // a refusal after a wait is right anywhere, and would only multiply the orders
-		}
 		if c.Owner < 0 || c.Owner >= MaxOwners {
 			return fmt.Errorf("%w: the owner %d is outside 0…%d", ErrUnusable, c.Owner, MaxOwners-1)
 		}
@@ -85,15 +81,27 @@ func (h *History) Check(m Model, limit time.Duration) error {
 			return fmt.Errorf("%w: %q ended %d µs before it began; was the clock set back?", ErrUnusable, describe(c, a), op.Call-op.Return)
 		}
 	}
-	switch porcupine.CheckOperationsTimeout(m.checked, telling, limit) {
+	judged := telling(calls)
+	switch porcupine.CheckOperationsTimeout(m.checked, judged, limit) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
 		return fmt.Errorf("%w: %d calls", ErrUndecided, len(calls))
 	}
 	// To remember the best attempt makes the search several times slower, so only now.
-	_, info := porcupine.CheckOperationsVerbose(m.checked, telling, limit)
-	return fmt.Errorf("%w:\n%s", ErrImpossible, explain(m, telling, info.PartialLinearizationsOperations()[0]))
+	_, info := porcupine.CheckOperationsVerbose(m.checked, judged, limit)
+	return fmt.Errorf("%w:\n%s", ErrImpossible, explain(m, judged, info.PartialLinearizationsOperations()[0]))
+}
+
+// telling returns the calls without the failed waits, which are right anywhere, and would only
+// multiply the orders.
+func telling(calls []porcupine.Operation) []porcupine.Operation {
+	return slices.DeleteFunc(slices.Clone(calls), isFailedWait)
+}
+
+func isFailedWait(op porcupine.Operation) bool {
+	c := op.Input.(Call)
+	return c.Act == Acquire && c.Wait > 0 && !op.Output.(Answer).OK
 }
 
 // shown is how many calls before the dead end are shown; all come from there.

@@ -126,7 +126,7 @@ func stepFenced(n fencedState, c Call, a Answer) (fencedState, bool) {
 	switch {
 	case !next.held():
 		return fencedState{next, 0, n.last}, right
-	case c.Act != Acquire || !a.OK:
+	case c.Act != Acquire || !a.OK || c.Owner == unseen:
 		return fencedState{next, n.first, n.last}, right
 	case n.held():
 		return fencedState{next, n.first, max(a.Token, n.last)}, right && (a.Token == n.first || a.Token > n.last)
@@ -137,11 +137,11 @@ func stepFenced(n fencedState, c Call, a Answer) (fencedState, bool) {
 
 // readWriteState is a read/write lock: how often each owner reads, and who writes.
 type readWriteState struct {
-	readers [MaxOwners]uint16
+	readers [unseen + 1]uint16
 	writer  hold
 }
 
-func (s readWriteState) read() bool { return s.readers != [MaxOwners]uint16{} }
+func (s readWriteState) read() bool { return s.readers != [unseen + 1]uint16{} }
 
 func (s readWriteState) String() string {
 	var reading []string
