@@ -3,7 +3,6 @@ package interop
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,11 +89,14 @@ func awaitSections(t *testing.T, workers []*worker, more int64) {
 		behind = nil
 		for w, sections := range goal {
 			if w.done.Load() < sections {
-				behind = append(behind, fmt.Sprintf("%T %s", w.owner, w.field()))
+				behind = append(behind, w.field())
 			}
 		}
 		return len(behind) == 0 || t.Failed()
 	}, 90*time.Second, 5*time.Millisecond) {
+		for _, w := range workers {
+			t.Logf("%T %s has done %d of %d sections", w.owner, w.field(), w.done.Load(), goal[w])
+		}
 		require.Fail(t, "some workers do not go on", "%v", behind)
 	}
 }
