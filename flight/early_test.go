@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/flight"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/redlatchtest"
 )
 
@@ -33,15 +34,11 @@ func twoAhead(t *testing.T, server *redlatchtest.Server, store func()) {
 
 // If the pods took the lock one after another, the last of 300 would have the value after 18 s.
 func TestPodsReadTheBuiltValueTogether(t *testing.T) {
-	crowd := 300
-	if testing.Short() {
-		crowd = 30
-	}
 	for _, c := range []struct {
 		pods               int
 		trip, read, within time.Duration
 	}{
-		{crowd, 20 * ms, 20 * ms, 400 * ms},
+		{size.Of(40, 300), 20 * ms, 20 * ms, 400 * ms},
 		{30, ms, 40 * ms, 300 * ms},
 		{30, ms, time.Second, 3200 * ms},
 	} {

@@ -37,10 +37,11 @@ comma := ,
 # test/overload needs most of the time, and shares the processors with three other packages.
 test-long: export REDLATCH_LONG = 1
 test-long: ## what make test-all shortens, at its full size and all with the race detector
-	@scripts/setup.sh go cc redis conda
+	@scripts/setup.sh go cc redis conda java maven postgres pgbouncer mariadb
 	@$(call tested,.,long,$(TESTFLAGS) -timeout 3h $(filter-out ./test/docs,$(WITHOUT_RACE)) ./internal/wait \
 		$$(scripts/packages-with.sh 'size[.]Of'))
-	@$(call tested,test/thirdparty,long-miniredis,$(TESTFLAGS) ./miniredis)
+	@for module in $(filter-out bench $(RACED_MODULES),$(MODULES)); do \
+		$(call tested,$$module,long-$${module//\//-},$(TESTFLAGS) -timeout 3h ./...); done
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@scripts/setup.sh go cc redis conda java maven
