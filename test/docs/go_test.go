@@ -35,7 +35,6 @@ var modules = []module{
 		"github.com/redlatch/redlatch/periodic", "lockmetrics github.com/redlatch/redlatch/observe/prometheus",
 	}},
 	{"observe/prometheus", "lockmetrics.", []string{"lockmetrics github.com/redlatch/redlatch/observe/prometheus"}},
-	{"observe/otel", "otel.", []string{"github.com/redlatch/redlatch/observe/otel"}},
 	{"adapters/gocron", "gocron.", []string{
 		"lockcron github.com/redlatch/redlatch/adapters/gocron", "github.com/go-co-op/gocron/v2",
 	}},
