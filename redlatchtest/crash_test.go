@@ -14,7 +14,7 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// The recipe is that of docs/unit-tests.md.
+// The recipe is that of the package's comment.
 func TestCrashUnderRunLeavesTheLockUntilItsLeaseEnds(t *testing.T) {
 	t.Parallel()
 	for _, fromTheWork := range []bool{false, true} {
