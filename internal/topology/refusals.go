@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/refusal"
 )
 
-// refusalsOf returns the node's record for a query, such as INFO with one section.
+// refusalsOf returns the node's streak of refusals for a query, such as INFO with one section.
 func (n *Node) refusalsOf(query []string) *refusal.Streak {
 	name := strings.Join(query, " ")
 	n.mu.Lock()
@@ -34,11 +34,11 @@ func (n *Node) query(ctx context.Context, c rueidis.CommandClient, queries ...[]
 
 func (n *Node) noteResults(queries [][]string, results []rueidis.RedisResult) (doubted bool) {
 	for i, query := range queries {
-		switch record, err := n.refusalsOf(query), results[i].Error(); {
+		switch streak, err := n.refusalsOf(query), results[i].Error(); {
 		case err == nil:
-			record.Clear()
+			streak.Clear()
 		case refusal.Is(err):
-			state := record.Refused(0)
+			state := streak.Refused(0)
 			doubted = doubted || state == refusal.Doubted
 		}
 	}

@@ -23,7 +23,7 @@ type timing struct {
 
 	// The client's mutex guards the fields below.
 
-	demand *demand     // the load record that counts this waiter; nil once the call has stopped waiting
+	demand *demand     // the lock's demand, which counts this waiter; nil once the call has stopped waiting
 	timer  *time.Timer // runs the next checkTimeLeft
 	late   bool        // the call has spent most of its time waiting for a hot lock
 
