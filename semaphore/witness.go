@@ -32,11 +32,14 @@ func (w *witness) StoredSinceLocked() (since clock.Instant, live bool) {
 	return w.storedSince, w.Why == nil
 }
 
-// Read reads the sorted set alone, because the counter can be on another node while a slot moves.
+// Read reads the sorted set alone in a cluster, where the counter can be on another node while a
+// slot moves. Elsewhere the counter stays the first key, by which a proxy may choose the server.
 func (w *witness) Read(ctx context.Context) (present bool, by *topology.Node, err error) {
 	c := w.semaphore.counter()
 	s, keys := c.Session, c.Keys
-	keys.Counter = keys.Permits
+	if s.Servers.Clustered() {
+		keys.Counter = keys.Permits
+	}
 	left, by, err := session.CallAndNode(ctx, s, s.Timeouts.Command, luacall.PermitsCheck(keys, []string{w.ids}, s.Wall()))
 	return err == nil && left[0] > 0, by, err
 }

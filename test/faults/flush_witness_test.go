@@ -214,6 +214,20 @@ func TestOnlyOldHoldsWithoutAnnouncementsCostAReadEveryTwoSeconds(t *testing.T) 
 	})
 }
 
+// A proxy sends a script to the server of its first key, and may ignore hash tags. At another
+// server the witness would be missing, and each read would have all holds checked.
+func TestWitnessIsReadByTheFirstKeyOfItsGrant(t *testing.T) {
+	eachHolder(t, func(t *testing.T, newLock fixture.MakeLock) {
+		const firstKey = 3 // after the command, the digest and the number of keys
+		f := newFlushed(t, forbidTracking)
+		fixture.AwaitColocation(t, f.client)
+		grant := f.relay.Next(redistest.SendsScript("seat:"), redistest.Pass())
+		f.take(1, newLock, longLease)
+		read := f.relay.Next(redistest.SendsScript("seat:"), redistest.Pass())
+		require.Equal(t, grant.AwaitRequest(t)[firstKey], read.AwaitRequest(t)[firstKey])
+	})
+}
+
 func TestFailedReadOfAWitnessIsRepeatedAndChecksNothingElse(t *testing.T) {
 	t.Parallel()
 	busy := redistest.AnswerError("BUSY Redis is busy running a script")
