@@ -87,6 +87,9 @@ func mutate(read func(file string) (string, error)) (files map[string]string, er
 	for i, r := range rules {
 		out := fmt.Sprintf("isOut(%d)", i+1)
 		err := change(r.file, r.from, strings.ReplaceAll(r.to, "OUT", out))
+		if err == nil && strings.HasSuffix(r.file, ".go") && !strings.Contains(r.to, "OUT") {
+			err = errors.New("its replacement lacks OUT, so the rule would be out in each run")
+		}
 		if err != nil {
 			misfits = append(misfits, fmt.Errorf("rule %q: %w", r.name, err))
 			continue
