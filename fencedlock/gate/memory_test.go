@@ -89,25 +89,27 @@ func TestWaitingWriteIsRefusedAfterANewerToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g gate.Memory
 		var got []int64
-		release, results := make(chan struct{}), make(chan error, 3)
-		write := func(token int64) {
-			results <- g.Do(t.Context(), order, token, func(context.Context) error {
+		var results [3]error
+		release := make(chan struct{})
+		write := func(i int, token int64) {
+			results[i] = g.Do(t.Context(), order, token, func(context.Context) error {
 				<-release
 				got = append(got, token)
 				return nil
 			})
 		}
-		for _, token := range []int64{33, 33, 34} { // the second waits for the first, and the third makes it late
-			go write(token)
+		for i, token := range []int64{33, 33, 34} { // the second waits for the first, and the third makes it late
+			go write(i, token)
 			synctest.Wait()
 		}
 		requireStale(t, g.Admit(order, 33), 33, 34)
 		require.False(t, g.Forget(order), "the next writer would not wait for the one that runs")
 		close(release)
-		require.NoError(t, <-results, "a write that runs is not stopped")
 		synctest.Wait()
+		require.NoError(t, results[0], "a write that runs is not stopped")
 		require.Equal(t, []int64{33, 34}, got)
-		requireStale(t, errors.Join(<-results, <-results), 33, 34)
+		requireStale(t, results[1], 33, 34)
+		require.NoError(t, results[2])
 		require.True(t, g.Forget(order))
 	})
 }
