@@ -24,12 +24,13 @@ type listed struct {
 	folder string // in the repository, or rootName
 }
 
-// notForUsers are the folders that others could import, but whose comments promise nothing.
-var notForUsers = []string{"pubsub", "interop", "interop/agent", "test/thirdparty"}
+// notForUsers are the top folders whose packages others could import, but which promise nothing.
+var notForUsers = []string{"pubsub", "interop", "test"}
 
 // isForUsers reports whether the package's names are promises.
 func (p *listed) isForUsers() bool {
-	return p.Name != "main" && len(p.GoFiles) > 0 && !isInternal(p.ImportPath) && !slices.Contains(notForUsers, p.folder)
+	top, _, _ := strings.Cut(p.folder, "/")
+	return p.Name != "main" && len(p.GoFiles) > 0 && !isInternal(p.ImportPath) && !slices.Contains(notForUsers, top)
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
