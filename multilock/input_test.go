@@ -87,7 +87,7 @@ func TestWrongMembersAreErrorsOfEachCall(t *testing.T) {
 		{a, b},
 		{a, wrapped{b}},
 		{list{a}, list{b}},
-		{rwlock.New(client, "x").Read(), rwlock.New(client, "y").Write(), rwlock.New(other, "x").Read()},
+		{rwlock.New(client, "x").Read(), rwlock.New(client, "y").Write(), rwlock.New(other, "z").Read()},
 	} {
 		fixture.Release(t, fixture.Take(t, multilock.New(right...)))
 		fixture.Release(t, fixture.Take(t, multilock.NewRed(right...)))
