@@ -129,6 +129,66 @@ func TestJoinNeedsEachLockInTheTransactionsOwnHold(t *testing.T) {
 	})
 }
 
+// requireJoin runs a transaction under own, and requires that a Join with wanted runs only if
+// covered is true.
+func (w world) requireJoin(t *testing.T, own, wanted redlatch.Locker, covered bool, name string) {
+	t.Helper()
+	ran := false
+	err := w.db.Run(t.Context(), own, ignoringTx(func(ctx context.Context) error {
+		return w.db.Join(ctx, wanted, ignoringTx(func(context.Context) error { ran = true; return nil }))
+	}))
+	require.Equal(t, covered, ran, "%s: %v", name, err)
+	if covered {
+		require.NoError(t, err, name)
+	} else {
+		require.ErrorIs(t, err, sqltx.ErrNested, name)
+	}
+}
+
+func TestJoinNeedsEnoughPermitsFromTheSameClient(t *testing.T) {
+	inWorld(t, func(t *testing.T, w world) {
+		exports := func(c *redlatch.Client) *semaphore.Expirable {
+			return semaphore.NewExpirable(c, "exports", semaphore.Total(9))
+		}
+		s, elsewhere := exports(w.client), exports(redlatchtest.New(t).Client())
+		own := multilock.New(w.lock, s.Permits(2))
+		for name, wanted := range map[string]redlatch.Locker{
+			"fewer":             exports(w.client),
+			"as many":           exports(w.client).Permits(2),
+			"with options":      redlatch.With(s.Permits(2), redlatch.WithWait(time.Second)),
+			"as many, wrapped":  ownLocker{s.Permits(2)},
+			"as many in a pair": multilock.New(s, ownLocker{s}),
+		} {
+			w.requireJoin(t, own, wanted, true, name)
+		}
+		for name, wanted := range map[string]redlatch.Locker{
+			"more":                    s.Permits(3),
+			"more, wrapped":           ownLocker{s.Permits(3)},
+			"more in a pair":          multilock.New(s.Permits(2), ownLocker{s}),
+			"none":                    s.Permits(0),
+			"another client":          exports(w.redis.Client()),
+			"another server":          elsewhere,
+			"another server, wrapped": ownLocker{elsewhere},
+			"a stub of that name":     redlatchtest.NewLocker("exports"),
+		} {
+			w.requireJoin(t, own, wanted, false, name)
+		}
+	})
+}
+
+// Another owner can hold the other half, so half is not enough.
+func TestJoinRefusesHalfOfARedLock(t *testing.T) {
+	inWorld(t, func(t *testing.T, w world) {
+		var members []redlatch.Locker
+		for _, name := range []string{"r1", "r2", "r3", "r4"} {
+			members = append(members, rlock.New(w.client, name))
+		}
+		w.requireJoin(t, members[0], multilock.NewRed(members[:2]...), false, "1 of 2")
+		w.requireJoin(t, multilock.New(members[:2]...), multilock.NewRed(members...), false, "2 of 4")
+		w.requireJoin(t, multilock.New(members[1:]...), multilock.NewRed(members...), true, "3 of 4")
+	})
+}
+
 func TestIgnoredFailureOfAJoinRollsBack(t *testing.T) {
 	for words, fail := range map[string]func(context.Context, world){
 		errWork.Error(): func(ctx context.Context, w world) { _ = w.join(ctx, func(context.Context) error { return errWork }) },
