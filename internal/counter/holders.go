@@ -11,10 +11,10 @@ import (
 // maxHoldersRead is the largest number of permits that Holders returns.
 const maxHoldersRead = 100
 
-// Contended implements upkeep.Contended: it returns the counter's resource, which has no variant.
+// Contended implements longhold.Contended: it returns the counter's resource, which has no variant.
 func (c *Counter) Contended() (r *session.Resource, variant string) { return &c.Resource, "" }
 
-// Holders implements upkeep.Contended: it returns the ids of an expirable semaphore's permits.
+// Holders implements longhold.Contended: it returns the ids of an expirable semaphore's permits.
 func (c *Counter) Holders(ctx context.Context) ([]string, error) {
 	permits, err := session.Call(ctx, c.Session, luacall.PermitsHeld(c.Keys, maxHoldersRead, c.Session.Wall()))
 	ids := make([]string, len(permits))

@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/upkeep"
 )
@@ -87,7 +88,7 @@ func orderAfter(t *testing.T, of *retries, steps string) string {
 
 func TestRunnersFollowThePace(t *testing.T) {
 	t.Parallel()
-	unsent := fault.OfRequest(&conn.NotSentError{Err: conn.ErrSilent})
+	unsent := reqerr.OfRequest(&conn.NotSentError{Err: conn.ErrSilent})
 	for _, c := range []struct {
 		name          string
 		err           error

@@ -10,8 +10,8 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/acquire"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *te
 			defer time.AfterFunc(result, a.ownerState.releaseSlot).Stop()
 			err := a.Attempt().Err
 			require.Error(t, err)
-			require.Equal(t, outage, fault.FromServer(err))
+			require.Equal(t, outage, reqerr.FromServer(err))
 			require.Equal(t, outage, a.ownerState.requestLocked)
 		})
 	}

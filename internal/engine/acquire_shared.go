@@ -7,8 +7,8 @@ import (
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/event"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
 )
@@ -80,12 +80,12 @@ func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerSta
 // returns why the call may not continue, such as a cancelled context, or nil. If a request has
 // failed and the call was stopped too, the error names both causes, and combined is true.
 func finalError(err error, stopReason func() error) (combined bool, final error) {
-	if fault.FromServer(err) {
+	if reqerr.FromServer(err) {
 		if reason := stopReason(); reason != nil {
-			return true, fault.EndedBecauseOf(reason, err)
+			return true, reqerr.EndedBecauseOf(reason, err)
 		}
 	}
-	return false, fault.Describe(err)
+	return false, reqerr.Describe(err)
 }
 
 // nameOtherOwner adds the reason for the wait to err, with which the context of the owner o has

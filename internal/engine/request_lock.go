@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // errRequestLockBusy reports that a call's context was done while another call of the same owner
 // still held the request lock.
 var errRequestLockBusy = fault.Marked(
-	errors.New("another call of the same owner is still waiting for the server's answer"), fault.ErrNoAnswer)
+	errors.New("another call of the same owner is still waiting for the server's answer"), reqerr.ErrNoAnswer)
 
 // lockClaim is a call's place in the queue for a request lock. Call awaitRelocking exactly once on
 // each claim.
@@ -84,7 +85,7 @@ func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	for err == nil {
 		claim := o.claimRequestLockLocked()
 		if !claim.awaitRelocking(ctx) {
-			return fault.OfRequest(errRequestLockBusy)
+			return reqerr.OfRequest(errRequestLockBusy)
 		}
 		if !o.inDoubt() {
 			return nil

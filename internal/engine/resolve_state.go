@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/ticket"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -67,7 +68,7 @@ func (e *Engine) markInDoubtLocked(o *ownerState, u unresolved, err error) {
 	u.until = o.expiresOnServerLocked(u.aliveFor).Add(e.cfg.Timeout)
 	set := o.unresolved.Load()
 	if set == nil {
-		set = &unresolvedSet{resolved: make(chan struct{}), tried: make(chan struct{}), err: fault.ErrNoAnswer}
+		set = &unresolvedSet{resolved: make(chan struct{}), tried: make(chan struct{}), err: reqerr.ErrNoAnswer}
 		o.unresolved.Store(set)
 		e.resolver.addLocked(o)
 	}
@@ -198,9 +199,9 @@ func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 		return nil
 	}
 	if conn.NotSent(set.err) { // the missing connection would fail the call anyway
-		return fault.OfRequest(set.err)
+		return reqerr.OfRequest(set.err)
 	}
-	return fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
+	return reqerr.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }
 
 // removeResolvedLocked removes the owner's n oldest unresolved requests. If none is left, the owner

@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/internal/kinds"
 	"github.com/redlatch/redlatch/internal/lease"
 	"github.com/redlatch/redlatch/internal/ownership"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -76,7 +77,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 // given up by then, the lock would stay taken without a holder.
 func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T) {
 	t.Parallel()
-	lost := fault.OfRequest(fault.ErrNoAnswer)
+	lost := reqerr.OfRequest(reqerr.ErrNoAnswer)
 	for _, mode := range []lease.Mode{lease.Exclusive, lease.Shared} {
 		e := bare(config.Config{})
 		e.session.Servers = new(topology.Topology)

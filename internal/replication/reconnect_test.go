@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/replication"
+	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
 
@@ -23,7 +23,7 @@ func TestNoGrantOnANewConnectionFailsForAReplicaThatHasLeft(t *testing.T) {
 		line.Cut()
 		fixture.Until(t, func() bool {
 			err := grant(t.Context(), top, "two")
-			require.NotErrorIs(t, err, replication.ErrNotReplicated)
+			require.NotErrorIs(t, err, fault.ErrNotReplicated)
 			return err == nil
 		}, "a grant")
 		require.Zero(t, master.CommandStats(t)["wait"])

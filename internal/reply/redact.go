@@ -19,11 +19,11 @@ var (
 		`NOPERM .* has no permissions to|DENIED .* in protected mode)`)
 )
 
-// redactedError takes the place of a reply that has quoted a password. It does not wrap that reply,
+// RedactedError takes the place of a reply that has quoted a password. It does not wrap that reply,
 // because error trackers print each error of a chain.
-type redactedError struct{ reply Reply }
+type RedactedError struct{ reply Reply }
 
-func (e *redactedError) Error() string { return e.reply.Text }
+func (e *RedactedError) Error() string { return e.reply.Text }
 
 // Redact returns the error of a log-in without the server's echo of the password. The result means
 // the same to [Of]. An error without an echo is returned unchanged.
@@ -34,7 +34,7 @@ func Redact(err error, password string) error {
 		return err
 	}
 	r.Text = text
-	return &redactedError{r}
+	return &RedactedError{r}
 }
 
 // RedactText cuts a server's reply to a log-in off where the echo of the password begins. Where the

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // IsDown reports whether a call has failed with err because the resource's master does not answer
@@ -25,8 +26,8 @@ func (r *Resource) IsDown(err error) bool {
 // isDelay reports whether err only says that a reply has not come in time. With net.ErrClosed, the
 // client itself has given up the connection.
 func isDelay(err error) bool {
-	return fault.RequestTimedOut(err) || errors.Is(err, fault.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
-		errors.Is(err, errServerSlow) || errors.Is(err, fault.ErrLate) || errors.Is(err, net.ErrClosed)
+	return reqerr.RequestTimedOut(err) || errors.Is(err, reqerr.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
+		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrLate) || errors.Is(err, net.ErrClosed)
 }
 
 // Overloaded reports whether calls have lately waited long for the credits of key's master.

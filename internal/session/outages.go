@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
@@ -118,12 +119,12 @@ func (a *Outages) recordAttempt(key string, err error) {
 		return
 	}
 	// A cancelled call or a permanent error is not an outage. Each caller gets such an error itself.
-	if errors.Is(err, context.Canceled) || !fault.WaitingHelps(fault.Describe(err)) {
+	if errors.Is(err, context.Canceled) || !fault.WaitingHelps(reqerr.Describe(err)) {
 		return
 	}
 	// A broken connection is not an outage yet. Make watchMaster reconnect, which will show whether
 	// the server is down.
-	if fault.ConnectionBroke(err) {
+	if reqerr.ConnectionBroke(err) {
 		if n := a.session.Servers.Master(key); n != nil {
 			n.Server.RequestProbe()
 		}
@@ -153,7 +154,7 @@ func (a *Outages) requestFailedLocked(key string, err error) *outage {
 func (a *Outages) failedLocked(address string, err error) *outage {
 	o := a.open[address]
 	now := a.session.Now()
-	err = fault.Describe(err)
+	err = reqerr.Describe(err)
 	if o == nil {
 		o = &outage{began: now, since: now, logged: now}
 		a.open[address] = o

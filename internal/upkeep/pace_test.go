@@ -9,7 +9,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/conn"
-	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -45,8 +45,8 @@ func TestOnlyCleanUpsThatWereSentCountAsFailed(t *testing.T) {
 	t.Parallel()
 	var result CleanUps
 	for _, err := range []error{
-		nil, fault.OfRequest(context.DeadlineExceeded),
-		fault.OfRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), fault.OfRequest(conn.ErrNoMaster),
+		nil, reqerr.OfRequest(context.DeadlineExceeded),
+		reqerr.OfRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), reqerr.OfRequest(conn.ErrNoMaster),
 	} {
 		result.Add(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // This file records what the attempts of a queue have shown: another owner, an outage, or nothing.
@@ -18,7 +19,7 @@ import (
 const SlowReply = time.Second
 
 // errNoReply is the outage that a call reports when Redis has not replied in time.
-var errNoReply = fault.OfRequest(fault.ErrNoAnswer)
+var errNoReply = reqerr.OfRequest(reqerr.ErrNoAnswer)
 
 // evidence records what the waiters of a queue last learned about their lock. The zero value means
 // that they know nothing yet. The client's mutex guards it.
@@ -102,7 +103,7 @@ func (w *Waiter[C]) sharesEvidenceLocked() bool {
 // is no outage, unless its reply was already slow.
 func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	timeIsOver := w.Requests.Err() != nil
-	serverFailed := (fault.FromServer(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, fault.ErrLate)
+	serverFailed := (reqerr.FromServer(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, reqerr.ErrLate)
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	q := w.queue

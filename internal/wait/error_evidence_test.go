@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // Redis has refused another waiter of the queue during the call, and then the call's attempt is cut
@@ -41,7 +42,7 @@ func TestWhichAttemptThatIsCutOffMeansBusy(t *testing.T) {
 				cutOff.beginRetry()
 			}
 			<-cutOff.Requests.Done()
-			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(fault.OfRequest(context.DeadlineExceeded))), name)
+			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(reqerr.OfRequest(context.DeadlineExceeded))), name)
 			_, outage := cutOff.readEvidence()
 			require.Equal(t, c.busy, outage == nil, name)
 		})
@@ -62,7 +63,7 @@ func TestRefusalBeforeACallDoesNotExcuseItsAttempt(t *testing.T) {
 		refused.Leave(nil)
 		cutOff.beginRetry()
 		<-cutOff.Requests.Done()
-		require.False(t, cutOff.recordEvidence(Failure(fault.OfRequest(context.DeadlineExceeded))))
+		require.False(t, cutOff.recordEvidence(Failure(reqerr.OfRequest(context.DeadlineExceeded))))
 		require.ErrorIs(t, cutOff.withOutage(context.DeadlineExceeded), fault.ErrUnavailable)
 	})
 }

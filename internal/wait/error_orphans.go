@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // An orphaned grant is a lock or permit that Redis may still keep for a failed call of this client,
@@ -14,8 +15,8 @@ import (
 // caller works under it. So such a refusal is no evidence of another owner.
 
 // errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
-var errOrphan = fault.OfRequest(fault.Marked(
-	errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"), fault.ErrNoAnswer))
+var errOrphan = reqerr.OfRequest(fault.Marked(
+	errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"), reqerr.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
 // not wait for grants that were orphaned after its latest attempt.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -17,7 +18,7 @@ import (
 // this call.
 func (w *Waiter[C]) withOutage(stopErr error) error {
 	_, outage := w.readEvidence()
-	return fault.EndedBecauseOf(stopErr, outage)
+	return reqerr.EndedBecauseOf(stopErr, outage)
 }
 
 // explainStop takes the result of a sleep behind other waiters, and adds the queue's outage, if
@@ -43,11 +44,11 @@ func (w *Waiter[C]) timeoutResult(notAcquired error) error {
 		callerErr := w.CallerErr()
 		switch {
 		case pending == nil:
-			return fault.EndedBecauseOf(notAcquired, outage)
+			return reqerr.EndedBecauseOf(notAcquired, outage)
 		case callerErr != nil:
 			return callerErr
 		case w.Requests.Err() != nil:
-			return fault.EndedBecauseOf(notAcquired, errNoReply)
+			return reqerr.EndedBecauseOf(notAcquired, errNoReply)
 		case mayTry || priority == Reenters:
 			decided, err := w.attemptAfterTimeout(notAcquired)
 			if decided {
@@ -78,7 +79,7 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 	case o.Result == Early: // Another owner in this client has the lock, which is evidence enough.
 		return true, notAcquired
 	case o.Result == Throttled:
-		return true, fault.EndedBecauseOf(notAcquired, w.session.NoCredit(w.params.Key.Name))
+		return true, reqerr.EndedBecauseOf(notAcquired, w.session.NoCredit(w.params.Key.Name))
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired):
 		return false, nil // Redis neither granted nor refused the lock, so there is nothing to record.
 	}

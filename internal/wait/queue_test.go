@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -27,7 +28,7 @@ func TestErrorOfTheServerDoesNotEndWaitersThatComeLater(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
-	down := fault.OfRequest(errors.New("the server is down"))
+	down := reqerr.OfRequest(errors.New("the server is down"))
 	first.Leave(down)
 	_, _, queueErr := second.position()
 	require.Equal(t, down, queueErr)
@@ -48,8 +49,8 @@ func TestWaiterThatEndsForAReasonOfItsOwnDoesNotEndThoseBehindIt(t *testing.T) {
 		ctx context.Context
 		err error
 	}{
-		"its time is over":   {ended, fault.OfRequest(fault.ErrNoAnswer)},
-		"its owner holds it": {t.Context(), fault.OfRequest(reentry(t))},
+		"its time is over":   {ended, reqerr.OfRequest(reqerr.ErrNoAnswer)},
+		"its owner holds it": {t.Context(), reqerr.OfRequest(reentry(t))},
 	} {
 		qs := newQueues()
 		first, second := join(end.ctx, qs), join(t.Context(), qs)
@@ -68,9 +69,9 @@ func TestOutageIsOverWhenTheFirstWaiterGetsTheLock(t *testing.T) {
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
 	first.recordEvidence(Failure(context.Canceled))
-	first.recordEvidence(Failure(fault.OfRequest(reentry(t))))
+	first.recordEvidence(Failure(reqerr.OfRequest(reentry(t))))
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
-	first.recordEvidence(Failure(fault.OfRequest(errors.New("connection refused"))))
+	first.recordEvidence(Failure(reqerr.OfRequest(errors.New("connection refused"))))
 	require.ErrorIs(t, second.withOutage(fault.ErrNotAcquired), fault.ErrUnavailable)
 
 	first.SetHolderLocked(&first.owner, qs.session.Now())

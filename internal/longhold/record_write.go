@@ -1,4 +1,4 @@
-package upkeep
+package longhold
 
 import (
 	"context"
@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/internal/clock"
-	"github.com/redlatch/redlatch/internal/fault"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/luacall"
 	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/topology"
+	"github.com/redlatch/redlatch/internal/upkeep"
 )
 
 const (
@@ -165,7 +166,7 @@ func (r *Recorder) commandFor(c *recordChange) luacall.Call[string] {
 // such as an ACL rule. Any other request is repeated in the next round, also at a full memory.
 func isFinal(err error) bool {
 	r := reply.Of(err)
-	return err == nil || r.Is() && !r.Passing() && !fault.Retryable(err) && !topology.Unsettled(err)
+	return err == nil || r.Is() && !r.Passing() && !reqerr.Retryable(err) && !topology.Unsettled(err)
 }
 
 // finishBatch applies the results of a batch.
@@ -179,13 +180,13 @@ func (r *Recorder) finishBatch(b *changeBatch) {
 		switch {
 		case isFinal(c.err):
 			rec.lastAnswered = c.write
-		case !fault.RanNothing(c.err):
+		case !reqerr.RanNothing(c.err):
 			rec.lastAnswered = recordWrite{} // the key has the old or the new state
 		}
 		switch {
 		case c.deletes() && isFinal(c.err):
 			rec.keyGoneAt = 0
-		case c.err == nil || !isFinal(c.err) && !fault.RanNothing(c.err):
+		case c.err == nil || !isFinal(c.err) && !reqerr.RanNothing(c.err):
 			rec.keyGoneAt = max(rec.keyGoneAt, c.write.expires)
 		}
 	}
@@ -195,7 +196,7 @@ func (r *Recorder) finishBatch(b *changeBatch) {
 // keeps its record, because that lock still keeps others out.
 func (r *Recorder) deleteAtClose() {
 	r.awaitBatches()
-	VisitHolds(r.session, maps.Values(r.records), func(rec *keyState) {
+	upkeep.VisitHolds(r.session, maps.Values(r.records), func(rec *keyState) {
 		if rec.hold != nil && rec.hold.LeftLocked() {
 			delete(r.records, rec.key)
 		}
@@ -227,7 +228,7 @@ func runCommands(ctx context.Context, s *session.Session, calls []luacall.Call[s
 			result.Value, result.Err = topology.Run(limit, s.Servers, calls[i])
 		}
 		if result.Err != nil {
-			result.Err = fault.OfRequest(result.Err)
+			result.Err = reqerr.OfRequest(result.Err)
 		}
 	}
 	return results

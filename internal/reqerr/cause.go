@@ -1,21 +1,25 @@
-package fault
+package reqerr
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/replication"
+	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/pubsub"
 )
 
 // conditions say what has happened to one call.
 var conditions = []error{
-	ErrNotAcquired, ErrNotHeld, ErrLost, ErrClosed, ErrUnavailable, ErrRefused, ErrNotReplicated, ErrReentry,
-	ErrWrongType, ErrBadName, ErrPending, ErrNotStarted, ErrUnreleased, ErrBadTicket, ErrTicketSpent, ErrExceedsTotal,
-	ErrWaitExpired,
+	fault.ErrNotAcquired, fault.ErrNotHeld, fault.ErrLost, fault.ErrClosed, fault.ErrUnavailable, fault.ErrRefused,
+	fault.ErrNotReplicated, fault.ErrReentry, fault.ErrWrongType, fault.ErrBadName, fault.ErrPending, fault.ErrNotStarted,
+	fault.ErrUnreleased, fault.ErrBadTicket, fault.ErrTicketSpent, fault.ErrExceedsTotal, fault.ErrWaitExpired,
 }
 
 // EndOf returns the end of a caller's context as an error that is both its Err and its cause. The
@@ -30,8 +34,8 @@ func EndOf(ctx context.Context, closed bool) error {
 		return err
 	}
 	err = fmt.Errorf("%w: %w", err, &foreign{cause})
-	if closed && errors.Is(cause, ErrClosed) {
-		return Marked(err, ErrClosed)
+	if closed && errors.Is(cause, fault.ErrClosed) {
+		return fault.Marked(err, fault.ErrClosed)
 	}
 	return err
 }
@@ -45,13 +49,13 @@ func (e *foreign) Is(target error) bool {
 	return !slices.Contains(conditions, target) && errors.Is(e.cause, target)
 }
 
-// As hides the errors by which the layers above would tell what a server has said to this call.
+// As hides the errors that this package would take for a server's response to the current call.
 func (e *foreign) As(target any) bool {
-	t := reflect.TypeOf(target)
-	for t.Kind() == reflect.Pointer {
-		t = t.Elem()
+	switch target.(type) {
+	case **requestError, **unavailable, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,
+		**replication.UnconfirmedError, **conn.NotSentError, **conn.UnansweredError:
+		return false
+	default:
+		return errors.As(e.cause, target)
 	}
-	module, _, _ := strings.Cut(reflect.TypeFor[foreign]().PkgPath(), "/internal/")
-	ours := strings.HasPrefix(t.PkgPath()+"/", module+"/") || t.PkgPath() == reflect.TypeFor[rueidis.RedisError]().PkgPath()
-	return !ours && errors.As(e.cause, target)
 }

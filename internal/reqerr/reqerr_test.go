@@ -1,4 +1,4 @@
-package fault_test
+package reqerr_test
 
 import (
 	"context"
@@ -9,14 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
 // A caller gives up while an earlier request of its owner is in doubt.
 func TestEndOfACallStaysInItsError(t *testing.T) {
 	t.Parallel()
-	earlier := fault.OfRequest(io.EOF)
-	inDoubt := fault.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", earlier))
-	err := fault.Describe(fault.EndedBecauseOf(context.Canceled, inDoubt))
+	earlier := reqerr.OfRequest(io.EOF)
+	inDoubt := reqerr.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", earlier))
+	err := reqerr.Describe(reqerr.EndedBecauseOf(context.Canceled, inDoubt))
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorIs(t, err, fault.ErrUnavailable)
 }
@@ -24,8 +25,8 @@ func TestEndOfACallStaysInItsError(t *testing.T) {
 // The outage can be the error of an attempt that has met the same wait limit.
 func TestExpiredWaitIsNamedOnce(t *testing.T) {
 	t.Parallel()
-	first := fault.EndedBecauseOf(fault.ErrNotAcquired, fault.ErrUnavailable)
-	second := fault.EndedBecauseOf(fault.ErrNotAcquired, first)
+	first := reqerr.EndedBecauseOf(fault.ErrNotAcquired, fault.ErrUnavailable)
+	second := reqerr.EndedBecauseOf(fault.ErrNotAcquired, first)
 	require.EqualError(t, second, first.Error())
 	require.ErrorIs(t, second, fault.ErrWaitExpired)
 	require.ErrorIs(t, second, fault.ErrUnavailable)

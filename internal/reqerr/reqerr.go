@@ -1,0 +1,216 @@
+// Package reqerr classifies the errors of requests: whether a request may have run, whether it can
+// succeed later, and which of package fault's errors its caller gets.
+package reqerr
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/redis/rueidis"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/replication"
+	"github.com/redlatch/redlatch/internal/reply"
+	"github.com/redlatch/redlatch/pubsub"
+)
+
+// requestError is what the server or the network said to one request. The same request can succeed
+// later after such an error only.
+type requestError struct{ err error }
+
+func (e *requestError) Error() string { return e.err.Error() }
+func (e *requestError) Unwrap() error { return e.err }
+
+// OfRequest marks an error as that of one request.
+func OfRequest(err error) error { return &requestError{err} }
+
+// FromServer says whether a request has failed, in contrast to a call that its caller has ended.
+func FromServer(err error) bool {
+	if err == nil {
+		return false
+	}
+	var request *requestError
+	return errors.As(err, &request) || replication.AwaitsReplicas(err)
+}
+
+// ErrNoAnswer is a request without an answer of which nothing else is known.
+var ErrNoAnswer = conn.ErrNoAnswer
+
+// unavailable is a failed request for a caller. It matches ErrUnavailable and what the server said,
+// but never the end of a context: the request has contexts of its own, and users would take their
+// end for that of theirs.
+type unavailable struct{ err error }
+
+func (e *unavailable) Error() string {
+	text := e.err.Error()
+	if fault.IsEndOfContext(e.err) {
+		text = cmp.Or(conn.SilentStep(e.err), ErrNoAnswer).Error()
+	}
+	return fault.ErrUnavailable.Error() + ": " + text
+}
+
+func (e *unavailable) Is(target error) bool {
+	return target == fault.ErrUnavailable || target == fault.ErrRefused && refusedForGood(e.err)
+}
+
+// refusedForGood says whether the server will give the same error until somebody changes the
+// program or the server's settings.
+func refusedForGood(err error) bool {
+	r := reply.Of(err)
+	return r.Is() && !r.Passing() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
+}
+
+// OfOpening gives an error of Open the sentinels of a refusal, if it is one.
+func OfOpening(err error) error {
+	if refusedForGood(err) {
+		return fault.Marked(err, &unavailable{err})
+	}
+	return err
+}
+
+func (e *unavailable) Unwrap() error {
+	if fault.IsEndOfContext(e.err) {
+		return conn.SilentStep(e.err)
+	}
+	return e.err
+}
+
+// Unanswered reports whether a caller's error is about a request whose time ran out before a reply.
+func Unanswered(err error) bool {
+	var failed *unavailable
+	return errors.As(err, &failed) && fault.IsEndOfContext(failed.err)
+}
+
+// RequestTimedOut is like Unanswered, but includes the timeouts of the network.
+func RequestTimedOut(err error) bool {
+	var failed *unavailable
+	return errors.As(err, &failed) && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
+}
+
+// ChooseAnotherName is what to do about a name under which something else is stored.
+const ChooseAnotherName = "choose another name"
+
+// UseSameKind is what to do about a name under which there is a lock of another kind. The same kind
+// comes first, because another name would end the exclusion with that lock's users.
+const UseSameKind = "the name is in use by a lock of another kind; use the same kind to share that lock, or, for unrelated work, " +
+	ChooseAnotherName
+
+// Describe gives the error of a request the sentinel that callers test for, and says what to do.
+func Describe(err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, rueidis.ErrClosing) || errors.Is(err, pubsub.ErrClosed) {
+		return fault.ErrClosed
+	}
+	switch r := reply.Of(err); r.Kind {
+	case reply.OtherKind:
+		if r.MayBeData() {
+			return fmt.Errorf("%w: %w; "+ChooseAnotherName, fault.ErrWrongType, err)
+		}
+		return fmt.Errorf("%w: %w; "+UseSameKind, fault.ErrWrongType, err)
+	case reply.WrongType:
+		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w; "+ChooseAnotherName,
+			fault.ErrWrongType, fault.Reworded(r.WrongTypeWords(), err))
+	case reply.GroupReentry:
+		return fmt.Errorf("%w: %w", fault.ErrReentry, err) // package grouped says which value
+	case reply.CrossSlot:
+		return fmt.Errorf("%w: its keys lie in different slots of the cluster: %w", fault.ErrBadName, err)
+	}
+	var refused *pubsub.RefusedError
+	var request *requestError
+	switch {
+	case errors.Is(err, fault.ErrUnavailable): // it is described already
+		return err
+	case errors.As(err, &refused): // it says what to do
+		return &unavailable{err}
+	case !errors.As(err, &request):
+		return err
+	}
+	switch reply.Of(err).Kind {
+	case reply.Forbidden:
+		return &unavailable{fmt.Errorf("the server's ACL refuses it; "+
+			"grant the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
+			"or for a tenant the narrower rule there: %w", request.err)}
+	case reply.UnknownCommand:
+		return &unavailable{fmt.Errorf("the server lacks a command that locks need; "+
+			"compare its rename-command lines with the commands in docs/operations.md: %w", request.err)}
+	case reply.ReadOnly:
+		return &unavailable{fmt.Errorf("the server is a replica; if it stays one, use the address of its master: %w", request.err)}
+	default:
+		return &unavailable{request.err}
+	}
+}
+
+// NameStringLocks adds advice to the error of a lock's acquisition, if the key may be a lock of
+// another library. Semaphores and latches get no such advice, because their own keys are strings.
+func NameStringLocks(err error) error {
+	if !errors.Is(err, fault.ErrWrongType) {
+		return err
+	}
+	switch r := reply.Of(err); {
+	case r.StringLock():
+		return fmt.Errorf("%w (such a string can be a lock of ShedLock or Spring Integration, which is another protocol and "+
+			"can't be shared; for one of redsync or redislock see Config.WaitForStringLocks)", err)
+	case r.Kind == reply.WrongType: // only the plain lock's script looks for a string with a TTL
+		return fmt.Errorf("%w (if the key is another library's lock, see Config.WaitForStringLocks)", err)
+	default:
+		return err
+	}
+}
+
+// RanNothing says whether a failed request certainly had no effect. All others are in doubt: a lost
+// answer says nothing, and a script that fails half-way has run its first half.
+func RanNothing(err error) bool { return conn.NotSent(err) || reply.Of(err).RanNothing() }
+
+// IsOtherThing says whether the key holds something else than the lock, and so nothing of its
+// owner.
+func IsOtherThing(err error) bool {
+	kind := reply.Of(err).Kind
+	return kind == reply.WrongType || kind == reply.OtherKind
+}
+
+// Retryable says whether the same request can succeed later. A refusal (wrong type, no permission,
+// wrong password, unknown words) stays, and is returned at once.
+func Retryable(err error) bool {
+	if !FromServer(err) || errors.Is(err, rueidis.ErrClosing) {
+		return false
+	}
+	r := reply.Of(err)
+	return !r.Is() || r.Retryable() || conn.LoginMayChange(err)
+}
+
+// ConnectionBroke says whether a request has lost its way to the master: a connection broke that
+// had worked, or the master is being replaced. The next request finds a new one, and needs no pause
+// before.
+func ConnectionBroke(err error) bool {
+	if replication.AwaitsReplicas(err) {
+		return replication.FailingOver(err)
+	}
+	return Retryable(err) && conn.Broke(err)
+}
+
+// EndedBecauseOf adds to the end of a call the outage that kept it from the lock. If the server did
+// not answer until the wait limit, the error is not ErrNotAcquired: the lock may have been free.
+func EndedBecauseOf(end, outage error) error {
+	switch {
+	case end == nil || outage == nil:
+		return end
+	case errors.Is(end, fault.ErrNotAcquired) && errors.Is(outage, fault.ErrWaitExpired):
+		return Describe(outage)
+	case errors.Is(end, fault.ErrNotAcquired):
+		return fault.Marked(fmt.Errorf("the wait is over: %w", Describe(outage)), fault.ErrWaitExpired)
+	default:
+		return fmt.Errorf("%w (before that: %w)", end, Describe(outage))
+	}
+}
+
+// ErrLate says that the answer came when the trust in what it grants was already over.
+var ErrLate error = &unavailable{errors.New("the server's answer took longer than the lease can be trusted; use a longer lease")}
+
+// Unconfirmed is the error of a release that may not have reached the server, because of err.
+func Unconfirmed(err error) error {
+	return fmt.Errorf("the server has not confirmed the release; it is tried again in the background: %w", Describe(err))
+}
