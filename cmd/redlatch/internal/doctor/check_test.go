@@ -11,13 +11,18 @@ import (
 )
 
 func TestMinReplicasToWriteIsAdvisedOnlyWithAReplicaToSpare(t *testing.T) {
-	const on = "\r\nmin_slaves_good_slaves:1"
+	const on, noneInSync = "\r\nmin_slaves_good_slaves:1", "\r\nmin_slaves_good_slaves:0"
+	const cluster = "\r\ncluster_enabled:1"
 	for said, advice := range map[string]string{
 		"connected_slaves:0":      "",
 		"connected_slaves:1":      "",
 		"connected_slaves:2":      "min-replicas-to-write to 1",
 		"connected_slaves:1" + on: "min-replicas-to-write to 0",
 		"connected_slaves:2" + on: "",
+
+		"connected_slaves:2" + cluster + on:         "",
+		"connected_slaves:2" + cluster + noneInSync: "Move no slots to it",
+		"connected_slaves:0" + noneInSync:           "min-replicas-to-write to 0",
 	} {
 		found, matters := checkMinReplicas(serverInfo{Info: layout.Info(said)})
 		require.Equal(t, advice != "", matters, said)
