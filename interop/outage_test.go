@@ -22,23 +22,25 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-// outageLease is the watchdog's timeout in testdata/Outage.java.
+// outageLease is the watchdog's timeout in the Java programs in testdata.
 const outageLease = 4 * time.Second
 
 // manualsFinally finds the body of a finally block in the manual.
 var manualsFinally = regexp.MustCompile(`(?s)\n\} finally \{\n(.*?\n)\}`)
 
-// startOutage starts testdata/Outage.java with the manual's finally block.
-func startOutage(t *testing.T, url string) (io.Writer, *bufio.Scanner) {
+// startOutage starts a Java program in testdata with the first finally block that follows the
+// heading in the manual.
+func startOutage(t *testing.T, file, heading, url string) (io.Writer, *bufio.Scanner) {
 	t.Helper()
 	manual, err := os.ReadFile("../docs/fencing.md")
 	require.NoError(t, err)
-	release := manualsFinally.FindSubmatch(manual)
+	_, section, _ := strings.Cut(string(manual), heading+"\n")
+	release := manualsFinally.FindStringSubmatch(section)
 	require.NotNil(t, release)
-	template, err := os.ReadFile("testdata/Outage.java")
+	template, err := os.ReadFile(filepath.Join("testdata", file))
 	require.NoError(t, err)
-	source := filepath.Join(t.TempDir(), "Outage.java")
-	program := strings.Replace(string(template), "// The test puts the manual's code here.", string(release[1]), 1)
+	source := filepath.Join(t.TempDir(), file)
+	program := strings.Replace(string(template), "// The test puts the manual's code here.", release[1], 1)
 	require.NoError(t, os.WriteFile(source, []byte(program), 0o600))
 
 	classpath, err := javaagent.Classpath(t.Context())
@@ -65,7 +67,7 @@ func TestJavaKeepsItsLockAfterAnOutageUnlessItCallsUnlock(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	relay := redistest.NewRelay(t, server)
-	input, output := startOutage(t, relay.URL())
+	input, output := startOutage(t, "Outage.java", "## Java", relay.URL())
 	says := func(want string) {
 		t.Helper()
 		require.True(t, output.Scan(), "the JVM has ended")

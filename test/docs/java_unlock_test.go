@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -15,12 +16,19 @@ var (
 	guardedUnlock = regexp.MustCompile(`\b(isHeldBy\w+|isLocked|getHoldCount)\([^;]*\.unlock`)
 	// javaUnlock is a release. Its group is not empty if a lost lock is caught right behind it.
 	javaUnlock = regexp.MustCompile(`\.unlock\(\);(\s*\} catch \(IllegalMonitorStateException\b)?`)
+	// multiLockVariable finds the name of a variable that gets a multi-lock.
+	multiLockVariable = regexp.MustCompile(`(\w+) = [^;]*\b(getMultiLock|RedissonMultiLock)\(`)
 )
 
 // unlockFault says what is wrong with the releases of a Java program, or returns "".
 func unlockFault(code string) string {
 	if guardedUnlock.MatchString(code) {
 		return "asks Redis before unlock(), and so can keep a lock for ever after an outage"
+	}
+	for _, match := range multiLockVariable.FindAllStringSubmatch(code, -1) {
+		if strings.Contains(code, match[1]+".unlock()") {
+			return "calls unlock() on a multi-lock, which keeps the other members if one throws"
+		}
 	}
 	for _, match := range javaUnlock.FindAllStringSubmatch(code, -1) {
 		if match[1] == "" {
@@ -60,6 +68,7 @@ func TestCheckOfJavaProgramsRefusesTheWrongReleases(t *testing.T) {
 		"if (lock.isHeldByCurrentThread()) lock.unlock();",
 		"if (lock.isLocked() && lock.isHeldByCurrentThread()) {\n" + caught + "\n}",
 		"finally { lock.unlock(); }",
+		"RLock lock = client.getMultiLock(a, b);\n" + caught,
 	} {
 		assert.NotEmpty(t, unlockFault(code), code)
 	}
