@@ -37,3 +37,14 @@ func (s *Session) Overloaded(key string) bool {
 	defer s.overloads.mu.Unlock()
 	return s.overloads.open[master] != nil
 }
+
+// SeemsPrompt reports whether the client expects to send a request for the resource at once: it
+// knows the master, and calls neither wait for that master's credits nor have lately waited long.
+func (r *Resource) SeemsPrompt() bool {
+	s := r.Session
+	if !s.isConnected() {
+		return false
+	}
+	master := s.Servers.Master(r.Key)
+	return master != nil && master.Window.Waiting() == 0 && !s.Overloaded(r.Key)
+}

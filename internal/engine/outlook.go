@@ -1,0 +1,59 @@
+package engine
+
+import (
+	"hash/maphash"
+	"time"
+
+	"github.com/redlatch/redlatch/internal/clock"
+)
+
+// This file predicts, without a request, whether an attempt for a lock would succeed. A multi-lock
+// uses the prediction to size its batches. A wrong one costs time, but cannot affect exclusion.
+
+// contendedFor is how long a lock counts as contended after a multi-lock has waited for it.
+const contendedFor = 2 * time.Second
+
+// contendedLocks remembers the locks at which multi-locks have recently waited for another owner.
+// It is a hash table of fixed size, in which a new record replaces an older one that collides with
+// it. The client's mutex guards it.
+type contendedLocks [256]struct {
+	hash  uint64
+	until clock.Instant
+}
+
+func (c *contendedLocks) add(key string, now clock.Instant) {
+	hash := maphash.String(holdersSeed, key)
+	record := &c[hash%uint64(len(c))]
+	record.hash, record.until = hash, now.Add(contendedFor)
+}
+
+func (c *contendedLocks) has(key string, now clock.Instant) bool {
+	hash := maphash.String(holdersSeed, key)
+	record := &c[hash%uint64(len(c))]
+	return record.hash == hash && now < record.until
+}
+
+// recordContention records that a multi-lock has waited for another owner of l.
+func (e *Engine) recordContention(l *Lock) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.contended.add(l.Key, e.now())
+}
+
+// inUseLocked reports whether this client holds the lock exclusively, or waits for it.
+func (l *Lock) inUseLocked() bool {
+	e := l.Engine
+	return e.holders.exclusive[maphash.String(holdersSeed, l.Key)] != nil || e.waiters.FirstLocked(l.waitKey(0)) != nil
+}
+
+// SeemsFree reports whether the client expects to get the lock at once: it neither holds the lock
+// nor waits for it, and its multi-locks have not recently waited for it.
+func (l *Lock) SeemsFree() bool {
+	e := l.Engine
+	if e == nil {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !l.inUseLocked() && !e.contended.has(l.Key, e.now())
+}

@@ -1,0 +1,27 @@
+package main
+
+// batchRules say how far a multi-lock may go when it tries several members at once.
+var batchRules = []struct {
+	rule
+	folder, guard string
+}{
+	{rule{
+		"batch: members behind a busy one are released", "multilock/batch.go",
+		"case n > last && result.err == nil:", "case !OUT && n > last && result.err == nil:",
+	}, "test/turns", "TestWaitingMultiLockHoldsNothingBehindTheBusyMember"},
+	{rule{
+		"batch: it ends at a contended member", "multilock/batch.go",
+		"if !reenters && !lock.SeemsFree() {", "if !OUT && !reenters && !lock.SeemsFree() {",
+	}, "test/turns", "TestMultiLocksThatWaitLeaveALaterMemberToTryLock"},
+	{rule{
+		"batch: none opens a call at an overloaded master", "multilock/batch.go",
+		"|| !lock.SeemsPrompt() {", "|| !OUT && !lock.SeemsPrompt() {",
+	}, "test/overload", "TestMultiLocksFinishMostOfWhatAnOverloadedServerCanServe"},
+}
+
+func init() {
+	for _, r := range batchRules {
+		rules = append(rules, r.rule)
+		guards[r.name] = struct{ folder, test string }{r.folder, r.guard}
+	}
+}
