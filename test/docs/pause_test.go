@@ -23,7 +23,7 @@ func TestEachPrintedWaitOfAJobOutlastsTheFailoverPause(t *testing.T) {
 	} {
 		pattern, found := regexp.MustCompile(form), false
 		for _, d := range texts {
-			if d.path == "CHANGELOG.md" || d.path == "docs/upgrading.md" { // their steps quote old lines
+			if d.path == "CHANGELOG.md" { // its steps can quote old lines
 				continue
 			}
 			for _, match := range pattern.FindAllStringSubmatch(d.text, -1) {
