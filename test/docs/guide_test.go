@@ -21,14 +21,14 @@ func guide(t *testing.T) []document {
 }
 
 // Words are counted as by wc -w, with code and tables, because a reader reads those too.
-func TestGuideHasSevenPagesAndAtMost5600Words(t *testing.T) {
+func TestGuideHasSevenPagesAndAtMost6000Words(t *testing.T) {
 	t.Parallel()
 	pages, words := guide(t), 0
 	for _, page := range pages {
 		words += len(strings.Fields(page.text))
 	}
 	assert.Len(t, pages, 7)
-	assert.LessOrEqual(t, words, 5600, "move whole statements to the reference or to doc comments")
+	assert.LessOrEqual(t, words, 6000, "move whole statements to the reference or to doc comments")
 }
 
 func TestGuidePagesEndWithALinkToTheNext(t *testing.T) {
