@@ -27,13 +27,13 @@
 //
 // # Order of waiters
 //
-// Waiting Go processes take turns in order of arrival. A process has one place in that line for all
-// its calls. During its turn, the process passes the lock among its own waiters, within the bounds
-// of config.Config.HandOffLimit and HandOffWindow, and then goes to the end of the line. So a call
-// can get the lock before an earlier call of another process. Java services, re-entries and single
-// attempts, such as TryLock without a wait, skip the line. A process that is slow to take its turn
-// can be passed. A dead waiter in the line costs the others about 30 ms, and a waiter that gives up
-// costs them nothing.
+// Waiting Go processes take turns in order of arrival. A process has one place in the wait list for
+// all its calls. During its turn, the process passes the lock among its own waiters, within the
+// bounds of config.Config.HandOffLimit and HandOffWindow, and then goes to the end of the list. So
+// a call can acquire the lock before an earlier call from another process. Java services,
+// re-entries and single attempts, such as TryLock without a wait, skip the wait list. A process
+// that is slow to take its turn can be overtaken. A dead waiter in the list costs the others about
+// 30 ms, and a waiter that gives up costs them nothing.
 //
 // One client serves its waiters in the order of their calls, except in an overload. The client then
 // skips waiters that have too little time left (config.Config.LoadShedding), and moves waiters that

@@ -14,12 +14,12 @@ nav:
       - Home: index.md
       - getting-started.md
       - which-lock.md
-      - habits.md
+      - contexts.md
       - how-it-works.md
       - transactions.md
       - production.md
   - Reference:
-      - Programs:
+      - Writing code:
           - tasks.md
           - recipes.md
           - fencing.md
@@ -27,7 +27,7 @@ nav:
           - semaphores.md
           - tickets.md
           - unit-tests.md
-      - Migration:
+      - Migrating:
           - migration-java.md
           - java-jobs.md
           - same-lock.md
@@ -35,23 +35,24 @@ nav:
           - java-reference.md
           - compatibility.md
           - migration-go.md
-      - Servers:
+      - Operating:
           - connecting.md
           - operations.md
           - maintenance.md
           - managed-services.md
           - monitoring.md
           - upgrading.md
-      - Trouble:
+      - Solving problems:
           - troubleshooting.md
           - busy-locks.md
           - tool.md
-      - Contracts:
+      - Specifications:
           - guarantees.md
           - two-owners.md
           - settings.md
           - benchmarks.md
   - For contributors:
+      - contributing/core.md
       - contributing/packages.md
       - contributing/changes.md
       - contributing/testing.md
