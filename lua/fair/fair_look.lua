@@ -30,7 +30,7 @@ if redis.call('hlen', KEYS[1]) > 0 or redis.call('lindex', KEYS[2], '0') ~= owne
     return -1
 end
 local note = readNote()
-if not note or note.head ~= owner or note.death ~= tonumber(redis.call('zscore', KEYS[3], owner)) then
+if not note or note.head ~= owner or note.deadline ~= tonumber(redis.call('zscore', KEYS[3], owner)) then
     return -1
 end
 -- If publishing fails, assume that the head is subscribed, because the error proves nothing.

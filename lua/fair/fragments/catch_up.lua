@@ -1,6 +1,6 @@
 -- catchUp brings the queue deadlines up to date. It subtracts the milliseconds that earlier grants
 -- have summed in KEYS[deferred] (see advance.lua), and returns the subtracted amount. Needs
--- move_deaths.lua and deferred.lua.
+-- move_deadlines.lua and deferred.lua.
 --
 -- To avoid dropping a live head, catchUp never moves the head's deadline before the time "from"
 -- plus the head's wait time. The full sum could be too much in two cases. The head may not have
@@ -17,6 +17,6 @@ local function catchUp(from)
     if by <= 0 then
         return 0
     end
-    moveDeaths(-by)
+    moveDeadlines(-by)
     return by
 end
