@@ -1,5 +1,5 @@
--- catchUp brings the queue deadlines up to date. It subtracts the milliseconds that earlier grants
--- have summed in KEYS[deferred] (see advance.lua), and returns the subtracted amount. Needs
+-- catchUp brings the queue deadlines up to date. It subtracts the milliseconds that advance has
+-- summed in KEYS[deferred], and returns the subtracted amount. Needs
 -- move_deadlines.lua and deferred.lua.
 --
 -- To avoid dropping a live head, catchUp never moves the head's deadline before the time "from"
