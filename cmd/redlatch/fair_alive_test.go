@@ -13,6 +13,35 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
+func TestInspectShowsADeadlineOnlyForAWaiterThatDoesNotListen(t *testing.T) {
+	t.Parallel()
+	const holder, java = "7d444840-9dc0-11d1-b245-5ffdce74fad2:", "8743c9c0-0795-4907-87fd-6c719a6b4586:"
+	server := redistest.Start(t)
+	server.Do(t, "HSET", "job", holder+"1", "1")
+	waiters := []struct {
+		owner string
+		left  time.Duration
+		state string
+	}{
+		{java + "1", 10 * time.Minute, "listens"},
+		{holder + "2", 10 * time.Minute, "waits for a hand-off"},
+		{java + "2", 10 * time.Minute, `does not listen, counts as dead in (9|10)m\w*`},
+		{java + "3", -time.Minute, "does not listen, counts as dead"},
+	}
+	for _, w := range waiters {
+		server.Do(t, "RPUSH", "redisson_lock_queue:{job}", w.owner)
+		server.Do(t, "ZADD", "redisson_lock_timeout:{job}", strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10), w.owner)
+		server.Do(t, "ZADD", "redisson_lock_alive:{job}", strconv.FormatInt(time.Now().Add(w.left).UnixMilli(), 10), w.owner)
+	}
+	service(t, server, "SUBSCRIBE redisson_lock__channel:{job}:"+java+"1")
+
+	code, stdout, stderr := here(t, "inspect", "--redis", server.URL(), "job")
+	require.Zero(t, code, stderr)
+	for _, w := range waiters {
+		require.Regexp(t, `waiter \d +`+w.owner+`\s+`+w.state+`\n`, stdout)
+	}
+}
+
 // The state is that of a waiter of Redisson 4.9.0 after a renewal.
 func TestToolKnowsRenewedDeadlinesAndWorksWithoutTheirKey(t *testing.T) {
 	t.Parallel()

@@ -32,6 +32,9 @@ it also has a record, which outlasts a crash: for how long it has held the lock,
 its host and process, and its code. Each of these texts is cut after 256 bytes.
 For a Java holder, inspect can only name the thread and the possible services.
 
+A waiter of a fair lock that does not listen for releases has probably crashed.
+inspect says when it counts as dead. From then on, the queue skips that waiter.
+
 inspect lists about 100 holders, waiters or permits, and gives the true number
 of each. It lists all holders if Redis returns them at once. Of a grouped lock,
 it reads 1000 values, and a count with "+" is a lower bound.

@@ -38,7 +38,9 @@ inspect prints the fields of ls, and also:
   slot?        the hash slot, on a cluster
   keys         name, type, ttlMs
   moreKeys?    keys lacks those of some read holds
-  queue        owner, leftMs, listening, client?; the first 100 of queued
+  queue        owner, leftMs, listening, client?; the first 100 of queued.
+               leftMs is the time until the waiter counts as dead, not the rest
+               of its wait: a live waiter keeps renewing it
   permits?     id, leaseMs, note? and a record; at most 100 of counter.held
   channels     name, subscribers
   hints        text, purpose?, command?
