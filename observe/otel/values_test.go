@@ -151,16 +151,17 @@ func TestEachGaugeOfEachClientHasItsOwnValue(t *testing.T) {
 			require.NoError(t, r.Watch(c))
 			for i, gauge := range []string{
 				"~lock.holds {hold}", "~lock.waiters {call}", "~channels {channel}", "~in_doubt {owner}", "~connected {client}", "~unchecked_masters {server}",
-				"~evicting_masters {server}",
+				"~evicting_masters {server}", "~unprotected_masters {server}",
 			} {
 				want[gauge+" ~client.id="+c.ID()] = point{value: values[i]}
 			}
 		}
-		watch(observed.Evicting(t), 0, 0, 0, 0, 1, 0, 2)
-		watch(observed.CutOff(t), 0, 0, 0, 0, 0, 0, 0)
-		watch(observed.Unchecked(t, observed.RefusesWAIT(t)), 0, 0, 0, 0, 1, 1, 0)
-		watch(observed.Busy(t, server, redlatch.Stats{Holds: 3, Waiters: 5, Channels: 4, InDoubt: 2}), 3, 5, 4, 2, 1, 0, 0)
-		watch(observed.Busy(t, server, redlatch.Stats{Holds: 7, Waiters: 11, Channels: 8, InDoubt: 6}), 7, 11, 8, 6, 1, 0, 0)
+		watch(observed.Unprotected(t), 0, 0, 0, 0, 1, 0, 0, 1)
+		watch(observed.Evicting(t), 0, 0, 0, 0, 1, 0, 2, 0)
+		watch(observed.CutOff(t), 0, 0, 0, 0, 0, 0, 0, 0)
+		watch(observed.Unchecked(t, observed.RefusesWAIT(t)), 0, 0, 0, 0, 1, 1, 0, 0)
+		watch(observed.Busy(t, server, redlatch.Stats{Holds: 3, Waiters: 5, Channels: 4, InDoubt: 2}), 3, 5, 4, 2, 1, 0, 0, 0)
+		watch(observed.Busy(t, server, redlatch.Stats{Holds: 7, Waiters: 11, Channels: 8, InDoubt: 6}), 7, 11, 8, 6, 1, 0, 0, 0)
 		require.Equal(t, want, r.series(t))
 	})
 }

@@ -109,6 +109,17 @@ groups:
           summary: "{{ $labels.instance }} can't check the replicas of a Redis master, so a failover can lose locks"
           description: Run "redlatch doctor" as the service's Redis user. It names the cause and the remedy.
 
+      # A client notices the replica's return with its next lock at that master, so the alert of an
+      # idle service can outlast its cause. A client that opens after a failover may not know that
+      # there was a replica, so a restart can end the alert too early.
+      - alert: RedlatchReplicaMissing
+        expr: redlatch_unprotected_masters > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets locks from a Redis master without a replica, so losing that master loses locks"
+          description: Repair the replica, or add one. The log line "locks are granted without a replica" names the master.
+
       - alert: RedlatchServerEvicts
         expr: redlatch_evicting_masters > 0
         labels: {severity: warning}

@@ -106,6 +106,18 @@ tests:
       - {expr: 'count(ALERTS)', eval_time: 5m}
 
   - interval: 1m
+    name: a master that stays without its replica raises an alert until the replica is back
+    input_series:
+      - {series: 'redlatch_unprotected_masters{job="shop", instance="a"}', values: 0 1 0 1 2 0}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 1m}
+      - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 3m}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 4m
+        exp_samples: [{labels: '{alertname="RedlatchReplicaMissing"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 5m}
+
+  - interval: 1m
     name: a master that has begun to evict raises an alert until it stops
     input_series:
       - {series: 'redlatch_evicting_masters{job="shop", instance="a"}', values: 0 0 1 2 0}

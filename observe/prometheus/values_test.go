@@ -35,7 +35,7 @@ func TestEachSeriesHasTheValueOfItsOwnEvents(t *testing.T) {
 	t.Parallel()
 	m := prometheus.New(prometheus.Options{Group: observed.Group})
 	want := map[string]float64{
-		"holds": 0, "waiters": 0, "channels": 0, "in_doubt": 0, "connected": 1, "unchecked_masters": 0, "evicting_masters": 0,
+		"holds": 0, "waiters": 0, "channels": 0, "in_doubt": 0, "connected": 1, "unchecked_masters": 0, "unprotected_masters": 0, "evicting_masters": 0,
 		"renewals_total{result=unavailable}": 0,
 	}
 	for _, kind := range observed.OtherKinds[:len(observed.OtherKinds)-1] {
@@ -121,14 +121,17 @@ func TestEachScrapeHasTheSumOfEachGauge(t *testing.T) {
 		server, m := redistest.Start(t), prometheus.New(prometheus.Options{})
 		shared := observed.RefusesWAIT(t)
 		for _, c := range []*redlatch.Client{
-			observed.Evicting(t), observed.Evicting(t),
+			observed.Unprotected(t), observed.Unprotected(t), observed.Unprotected(t), observed.Evicting(t), observed.Evicting(t),
 			observed.CutOff(t), observed.Unchecked(t, shared), observed.Unchecked(t, shared), observed.Unchecked(t, observed.RefusesWAIT(t)),
 			observed.Busy(t, server, redlatch.Stats{Holds: 3, Waiters: 5, Channels: 4, InDoubt: 2}),
 			observed.Busy(t, server, redlatch.Stats{Holds: 7, Waiters: 11, Channels: 8, InDoubt: 6}),
 		} {
 			m.Watch(c)
 		}
-		want := map[string]float64{"holds": 10, "waiters": 16, "channels": 12, "in_doubt": 8, "connected": 0, "unchecked_masters": 2, "evicting_masters": 4}
+		want := map[string]float64{
+			"holds": 10, "waiters": 16, "channels": 12, "in_doubt": 8, "connected": 0,
+			"unchecked_masters": 2, "unprotected_masters": 3, "evicting_masters": 4,
+		}
 		for range 30 { // the clients come in another order each time
 			require.Subset(t, series(t, m), want)
 		}

@@ -40,9 +40,11 @@ func TestLog_SaysOnceThatGrantsLackTheReplicaAndThatItIsBack(t *testing.T) {
 			lockFor(f.Fixture, 30*time.Second)
 			require.Equal(f, round+1, logs.Count(withoutReplica))
 			require.Equal(f, round, logs.Count(withReplicaAgain))
+			require.Equal(f, []string{f.front.Addr()}, f.Client.Unprotected())
 			replica.Cont(f)
 			lockFor(f.Fixture, 10*time.Second)
 			require.Equal(f, round+1, logs.Count(withReplicaAgain))
+			require.Empty(f, f.Client.Unprotected())
 		}
 	})
 }

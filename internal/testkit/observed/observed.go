@@ -134,6 +134,20 @@ func Unchecked(t *testing.T, url string) *redlatch.Client {
 	return c
 }
 
+// Unprotected opens a client whose master has lost its only replica, and has granted a lock since.
+// That takes a minute.
+func Unprotected(t *testing.T) *redlatch.Client {
+	t.Helper()
+	servers := redistest.StartReplicated(t, 1)
+	c := fixture.Client(t, config.Config{Servers: config.Primary(servers.Master().URL())}, nil)
+	lock := rlock.New(c, fixture.LockName)
+	fixture.IsFree(t, lock)
+	servers.Replicas()[0].Kill(t)
+	time.Sleep(time.Minute)
+	fixture.IsFree(t, lock)
+	return c
+}
+
 // Evicting opens a client of three masters, two of which have begun to evict keys afterwards. That
 // takes a minute.
 func Evicting(t *testing.T) *redlatch.Client {
