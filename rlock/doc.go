@@ -53,7 +53,7 @@
 // plain lock keep each other out. A read/write lock or a grouped lock under the name is
 // redlatch.ErrWrongType at once, unless config.Config.SkipKindCheck is set. Redisson does not check
 // the kind: a Java reader can enter beside the holder of a plain lock. That holder gets
-// redlatch.ErrLost at its next renewal.
+// redlatch.ErrLost at its next renewal or confirmation.
 //
 // # Lease
 //

@@ -31,10 +31,8 @@ func newUnlock(std cli.Stdio) *cobra.Command {
 		SuggestFor: []string{"free", "delete", "del", "rm"},
 		Short:      "Free a lock, no matter who holds it",
 		Long: `unlock frees the lock and wakes its waiters. It asks before, unless --force is
-given. It does not stop the holder: a Redlatch client notices the loss at its
-next renewal, and Redisson does not tell its caller. That renewal usually comes
-within 10 seconds. With a fixed lease, or after Extend or a re-entry with a long
-lease, the holder notices only near the end of that lease. So two owners can be
+given. It does not stop the holder: a Redlatch client usually notices the loss
+within 11 seconds, and Redisson does not tell its caller. So two owners can be
 at work. Stop the holder first, if you can.
 
 With --permit, it frees one permit of the semaphore NAME in the same way.

@@ -29,7 +29,7 @@ func storeOf(cfg *config.Config, clientID string) unique.Handle[store] {
 }
 
 // StoredKey defines "the same lock": a key in one store. It is equal (==) for resources with the
-// same data in Redis, whatever their kinds and clients. A hold still counts only for its own client.
+// same data in Redis, whatever their kinds and clients. A hold counts only for its own client.
 type StoredKey struct {
 	store unique.Handle[store]
 	key   string

@@ -4,6 +4,7 @@
 //
 //	watchdog.go  [Watchdog] wakes when a renewal is due, or a validity ends.
 //	renew.go     [Renewals] sends renewals in pipelines, and waits for the replicas.
+//	confirm.go   [Confirmer] asks for the holds that no renewal covers.
 //	overdue.go   A renewal that still waits after its timeout is reported as failed.
 //	hold.go      [HoldReport] builds the events of a hold.
 //	pace.go      [Pace] limits the clean-ups in flight after a slow failure.

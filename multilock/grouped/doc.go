@@ -58,7 +58,7 @@
 //
 // A re-entry with a shorter lease leaves the expiry in Redis unchanged, as in Redisson, and
 // ValidUntil too. ForceUnlock takes the values from whoever holds any. A holder that loses only a
-// part finds out at the next renewal. Inspect and HoldCount count holds of all values: a holder
+// part loses the whole hold. Inspect and HoldCount count holds of all values: a holder
 // with the count 0 has a part of them, or holds them within another set of values.
 //
 // A renewed hold stays renewed after a re-entry with a lease. But constant re-entries with short

@@ -11,31 +11,28 @@ import (
 )
 
 // The times are those of docs/guarantees.md and of redlatch unlock --help.
-func TestLongLeaseDelaysTheNoticeOfAForcedUnlock(t *testing.T) {
-	for name, c := range map[string]struct {
-		lengthen func(*rlock.Lock, *redlatch.Hold) error
-		noticed  time.Duration
-	}{
-		"default lease": {func(*rlock.Lock, *redlatch.Hold) error { return nil }, 10 * time.Second},
-		"Extend": {func(_ *rlock.Lock, hold *redlatch.Hold) error {
+func TestForcedUnlockIsNoticedWhateverTheLease(t *testing.T) {
+	for name, lengthen := range map[string]func(*rlock.Lock, *redlatch.Hold) error{
+		"default lease": func(*rlock.Lock, *redlatch.Hold) error { return nil },
+		"Extend": func(_ *rlock.Lock, hold *redlatch.Hold) error {
 			return hold.Extend(hold.Context(), 10*time.Minute)
-		}, 10*time.Minute - 20*time.Second},
-		"re-entry": {func(lock *rlock.Lock, hold *redlatch.Hold) error {
+		},
+		"re-entry": func(lock *rlock.Lock, hold *redlatch.Hold) error {
 			_, err := lock.Lock(hold.Context(), redlatch.WithLease(10*time.Minute))
 			return err
-		}, 10*time.Minute - 20*time.Second},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withPods(t, func(t *testing.T, p pods) {
 				lock := rlock.New(p.clients[0], "order:1001")
 				hold, err := lock.Lock(t.Context())
 				require.NoError(t, err)
-				require.NoError(t, c.lengthen(lock, hold))
+				require.NoError(t, lengthen(lock, hold))
 				began := time.Now()
 				_, err = rlock.New(p.clients[1], "order:1001").ForceUnlock(t.Context())
 				require.NoError(t, err)
 				<-hold.Lost()
-				require.InDelta(t, c.noticed, time.Since(began), float64(time.Second))
+				require.InDelta(t, 10*time.Second, time.Since(began), float64(time.Second))
 			})
 		})
 	}

@@ -199,16 +199,18 @@ func TestUnannouncedFlushEndsTheHoldsSoon(t *testing.T) {
 func TestOnlyOldHoldsWithoutAnnouncementsCostAReadEveryTwoSeconds(t *testing.T) {
 	eachHolder(t, func(t *testing.T, newLock fixture.MakeLock) {
 		sleep := func(d time.Duration) func() { return func() { time.Sleep(d) } }
-		announced, f := newFlushed(t, redistest.Pass()), newFlushed(t, forbidTracking)
+		announced := newFlushed(t, redistest.Pass())
 		announced.take(1, newLock, longLease)
 		require.Zero(t, announced.scriptsIn(sleep(5*time.Second)))
+		f := newFlushed(t, forbidTracking)
 		for range 5 {
 			short := f.take(2, newLock)
 			require.Zero(t, f.scriptsIn(sleep(1900*time.Millisecond)))
 			fixture.Release(t, short...)
 		}
 		holds := f.take(20, newLock, longLease)
-		time.Sleep(20 * time.Second) // the records of the holders are written by now
+		// The holders' records are written by then, and a round of confirmations has just passed.
+		time.Sleep(21 * time.Second)
 		require.Equal(t, 3, f.scriptsIn(sleep(6*time.Second)))
 		f.requireEach(holds, nil)
 	})
