@@ -14,21 +14,23 @@ const gracePeriod = 100 * time.Millisecond
 // for work that hangs beyond the end of its context, because that work would keep its rows from the
 // next holder.
 type rollbackWatch struct {
-	ctx          context.Context
-	rollBack     func() error  // rolls back once, and then repeats the result
-	interrupt    func()        // makes the database roll back once, although the work still runs
-	unwatch      func() bool   // true if the watcher will never run
-	workReturned chan struct{} // closed when the work has returned
-	watcherDone  chan struct{} // closed when the watcher has run
-	exclusive    bool          // rollBack must not run beside the work
-	cancelled    bool
+	ctx             context.Context
+	rollBack        func() error  // rolls back once, and then repeats the result
+	rollBackBriefly func() error  // the same, but all callers together wait for a moment only
+	interrupt       func()        // makes the database roll back once, although the work still runs
+	unwatch         func() bool   // true if the watcher will never run
+	workReturned    chan struct{} // closed when the work has returned
+	watcherDone     chan struct{} // closed when the watcher has run
+	exclusive       bool          // rollBack must not run beside the work
+	cancelled       bool
 }
 
 // watchForRollback arranges to roll tx back when ctx, the context of the work, ends. The caller
 // must call finish.
 func watchForRollback(ctx context.Context, tx interface{ Rollback() error }) *rollbackWatch {
 	r := &rollbackWatch{ctx: ctx, workReturned: make(chan struct{}), watcherDone: make(chan struct{})}
-	r.rollBack = sync.OnceValue(func() error { return <-inBackground(tx.Rollback) })
+	r.rollBack = callOnce(tx.Rollback)
+	r.rollBackBriefly = callOnce(func() error { return awaitBriefly(inBackground(r.rollBack)) })
 	r.interrupt = func() { _ = r.rollBack() } // finish reads the result
 	if interrupter, ok := tx.(Interrupter); ok {
 		r.interrupt, r.exclusive = sync.OnceFunc(interrupter.Interrupt), true
@@ -42,6 +44,35 @@ func watchForRollback(ctx context.Context, tx interface{ Rollback() error }) *ro
 		}
 	})
 	return r
+}
+
+// callOnce is sync.OnceValue for a call of the driver. Its callers wait on a channel, because a
+// wait for a mutex would stop the virtual clock of a test.
+func callOnce(f func() error) func() error {
+	var err error
+	done := make(chan struct{})
+	start := sync.OnceFunc(func() {
+		go func() {
+			defer close(done)
+			err = <-inBackground(f)
+		}()
+	})
+	return func() error {
+		start()
+		<-done
+		return err
+	}
+}
+
+// rollBackEarly rolls back while the work still runs, so that the driver refuses the work's further
+// statements. The wait is bounded, because the rollback queues behind any running statement.
+//
+// An Interrupter is left to finish, because an interrupt would cost its connection. That is safe
+// for pgx: PostgreSQL stays in a failed transaction until the client ends it.
+func (r *rollbackWatch) rollBackEarly() {
+	if !r.exclusive {
+		_ = r.rollBackBriefly() // finish reads the result
+	}
 }
 
 // cancelForCommit cancels the rollback, and reports whether the transaction may commit. The result
