@@ -3,7 +3,9 @@ package sqlgate
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
 )
@@ -38,5 +40,19 @@ func TestErrorOfADatabaseCarriesNoControlCharacter(t *testing.T) {
 			require.ErrorContains(t, err, `1\n\x1b[31m`)
 			require.NotRegexp(t, `[\x00-\x1f]`, err.Error())
 		}
+	}
+}
+
+func TestErrorOfADatabaseIsClippedAndKeepsItsEnd(t *testing.T) {
+	g, err := New(Table{Dialect: Postgres, Name: "orders"})
+	require.NoError(t, err)
+	for _, character := range []string{"k", "订", "\x00", "\xff"} {
+		key := strings.Repeat(character, 20_000)
+		cause := errors.New(`invalid input syntax for type bigint: "` + key + `" (SQLSTATE 22P02)`)
+		err := g.UpdateWith(t.Context(), scripted{write: cause}, key, 7, nil)
+		require.ErrorIs(t, err, cause)
+		require.Less(t, len(err.Error()), 3000)
+		require.True(t, utf8.ValidString(err.Error()))
+		require.Regexp(t, `invalid input syntax.*….*\(SQLSTATE 22P02\)`, err.Error())
 	}
 }
