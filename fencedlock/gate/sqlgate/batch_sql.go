@@ -47,6 +47,19 @@ const (
 		"FROM {claims} LEFT JOIN {table} r {index} ON r.{key} = w.k WHERE w.token > 0 FOR UPDATE"
 )
 
+// postgresSuitsBatches reports whether the shared statements behave like single ones on the table
+// $1 with the key $2. They do on an ordinary table, but not on these:
+//
+//   - With partitions or child tables, the planner can't see the keys, and locks every partition.
+//   - Through a view, the subquery also locks the rows that the view joins.
+//   - A rule repeats or replaces the statement, and a foreign table locks in its own way.
+//   - A key of a domain type is cast to that domain, whose constraint then fails the statement. A
+//     single statement compares with the base type, and finds no row.
+const postgresSuitsBatches = "SELECT c.relkind = 'r' AND NOT c.relhassubclass AND NOT c.relhasrules AND NOT EXISTS (" +
+	"SELECT 1 FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type t ON t.oid = a.atttypid " +
+	"WHERE a.attrelid = c.oid AND a.attname = CAST($2 AS TEXT) AND t.typtype = 'd'" +
+	") FROM pg_catalog.pg_class c WHERE c.oid = CAST(CAST($1 AS TEXT) AS regclass)"
+
 // statements has what the statements of one batch are made of. Keys and tokens are only in args.
 type statements struct {
 	batch []claim

@@ -29,6 +29,21 @@ func TestOnlyAUniqueIndexOfTheWholeKeyCounts(t *testing.T) {
 	}
 }
 
+func TestOnlyAnEngineWithoutTransactionsIsRefused(t *testing.T) {
+	for options, engine := range map[string]string{
+		"ENGINE=MyISAM DEFAULT CHARSET=utf8mb4":    "MyISAM",
+		"ENGINE=MRG_MYISAM":                        "MRG_MYISAM",
+		"ENGINE=Aria TRANSACTIONAL=1":              "Aria", // which only means safe in a crash
+		"/*!50100 TABLESPACE `a` */ ENGINE=MEMORY": "MEMORY",
+		"ENGINE=InnoDB COMMENT=') ENGINE=MyISAM'":  "",
+		"ENGINE=ROCKSDB":                           "",
+		"":                                         "",
+	} {
+		text := "CREATE TABLE `t` (\n  `id` int COMMENT ') ENGINE=CSV'\n) " + options
+		require.Equal(t, engine, parseDefinition(text, "id").unsafeEngine, options)
+	}
+}
+
 // mySQLError has the field of go-sql-driver's error.
 type mySQLError struct{ Number uint16 }
 

@@ -97,6 +97,10 @@
 // The gate is for SQLite, PostgreSQL, MySQL and MariaDB. Other databases speak their dialects, but
 // the manual says which ones we have [run].
 //
+// On MySQL, the table needs an engine with transactions, such as InnoDB. On MyISAM, Aria, MEMORY
+// and the like, each admission within a transaction returns an error until you convert the table.
+// Update with values is one statement, and works there too.
+//
 // The key column must be unique. With MySQL the driver may count the rows found or the rows changed
 // (go-sql-driver's clientFoundRows): when it counts the rows changed, a second write of equal
 // values costs three more statements.
@@ -112,13 +116,19 @@
 //
 // AdmitAll and package sqltx admit up to 1024 rows of a table together, with about the statements
 // of one row. The rows are locked in the order of their locks' names. If a row is missing or stale,
-// or if the database refuses the statement, as some views do, single statements decide.
+// or if the database refuses the statement, single statements decide.
 //
-//   - On PostgreSQL, a savepoint surrounds a gate's statement until the database has accepted one.
-//   - On MySQL, the key needs a unique index of its own, and the gate must be able to read the
-//     table's definition. Otherwise, and for a view, each row takes its own statement. New rows or
-//     equal tokens cost two more statements. A gate remembers the index's name, so restart your
-//     services if you move the primary key to another column, or they lock the whole table.
+// A table gets the shared statement only where that behaves like single statements. A gate looks at
+// its table once, so restart your services if you partition the table or replace it with a view.
+//
+//   - On PostgreSQL, each row takes its own statement if the table is a view or a foreign table,
+//     has partitions, child tables or rules, or has a key of a domain type. A gate reads that from
+//     the catalog, within a savepoint that also surrounds its first shared statement.
+//   - On MySQL, the key needs a unique index of its own, the gate must be able to read the table's
+//     definition, and a table of fences must have no AUTO_INCREMENT column. Otherwise, and for a
+//     view, each row takes its own statement. New rows or equal tokens cost two more statements. A
+//     gate remembers the index's name, so restart your services if you move the primary key to
+//     another column, or they lock the whole table.
 //   - MySQL 8.4 refuses the prepared statement if the key's character set is ascii or latin1. With
 //     go-sql-driver, interpolateParams=true avoids that.
 //   - On SQLite, which has no round trips, each row takes its own statement.
