@@ -45,7 +45,8 @@
 //  6. After a second of such attempts, the client leaves the lock free for 15 ms, for waiters
 //     that the script cannot count, such as pollers. A distant waiter misses that pause.
 //  7. A lock counts as shared with other processes for two seconds after a refusal. If its waiters
-//     poll, each release then goes through Redis instead of a hand-off, as in Java.
+//     poll, each release then goes through Redis instead of a hand-off, as in Java. So does each
+//     release of a write lock, for a second after a refusal has reported unlisted clients.
 //  8. The client's first reader, and then one reader in each [Grace], checks for a waiting writer
 //     that does not use the list, such as a Java process.
 //

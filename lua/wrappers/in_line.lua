@@ -3,7 +3,7 @@
 -- KEYS[line]  line     the wait list, a sorted set; also the name of the list's channel
 -- KEYS[channel]  channel  the lock's channel, where releases are published
 -- ARGV[1]  terms    the waiter's id, flags and timings, separated by spaces; see readWaiter in waitlist/fragments/request.lua
--- reply    list     the array {"line", score, role, delay, refusal, value}: not granted. score belongs to the waiter's entry; role is "+" (first), "?" (second) or "" (later); delay is the ms to wait if the free lock is kept for an earlier waiter, else 0; refusal is the wrapped script's reply, if that script ran; value is the number of a busy value of a grouped lock
+-- reply    list     the array {"line", score, role, delay, refusal, value}: not granted. score belongs to the waiter's entry; role is "+" (first), "?" (second) or "" (later); delay is the ms to wait if the free lock is kept for an earlier waiter, else 0; refusal is the wrapped script's reply, if that script ran; value is the number of a busy value of a grouped lock; a writer gets "line+others" instead of "line" if unlisted clients wait too
 --
 -- The wrapped script becomes the function `attempt`. It gets the arguments after terms, numbered
 -- from 1, and its grants and errors are returned unchanged. Only `attempt` decides who holds the

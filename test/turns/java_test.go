@@ -18,6 +18,7 @@ import (
 type java struct {
 	uncounted bool // it listens at a replica
 	writes    bool // it takes the write side of a read/write lock
+	reads     bool // it takes the read side
 	spins     bool // it polls, and publishes nothing
 	permits   bool // it takes a permit of a semaphore
 	expiring  bool // and notes that in the sorted set
@@ -42,6 +43,13 @@ const (
 redis.call('hset', KEYS[1], ARGV[1], 1)
 if ARGV[2] == 'true' then redis.call('hset', KEYS[1], 'mode', 'write') end
 return redis.call('pexpire', KEYS[1], 30000)`
+	javaRead = `if redis.call('hget', KEYS[1], 'mode') == 'write' then return 0 end
+redis.call('hset', KEYS[1], 'mode', 'read', ARGV[1], 1)
+redis.call('set', KEYS[2], 1, 'px', 30000)
+return redis.call('pexpire', KEYS[1], 30000)`
+	javaEndRead = `redis.call('hdel', KEYS[1], ARGV[1]) redis.call('del', KEYS[3])
+if redis.call('hlen', KEYS[1]) > 1 then return 0 end
+` + javaRelease
 	javaTake = `if tonumber(redis.call('get', KEYS[1])) < 1 then return 0 end
 if ARGV[2] == 'true' then redis.call('zadd', KEYS[2], '9999999999999', ARGV[1]) end
 redis.call('incrby', KEYS[1], '-1') return 1`
@@ -55,6 +63,9 @@ func (j java) start(n *network, trip time.Duration) acquire {
 	p := &jvm{java: j, network: n, trip: trip, channel: "redisson_lock__channel:{" + name + "}", woken: make(chan struct{}, 1)}
 	if j.writes {
 		p.channel = "redisson_rwlock:{" + name + "}"
+	}
+	if j.reads {
+		p.channel, p.woken = "redisson_rwlock:{"+name+"}", make(chan struct{}, 1024)
 	}
 	if j.permits {
 		p.channel, p.woken = "redisson_sc:{"+name+"}", make(chan struct{}, 1024)
@@ -83,6 +94,10 @@ func (p *jvm) acquire() func() {
 		return p.request("EVAL", javaAcquire, "1", name, field, strconv.FormatBool(p.writes)) == int64(1)
 	}
 	release := []string{"EVAL", javaRelease, "2", name, p.channel}
+	if marker := "{" + name + "}:" + field + ":rwlock_timeout:1"; p.reads {
+		try = func() bool { return p.request("EVAL", javaRead, "2", name, marker, field) == int64(1) }
+		release = []string{"EVAL", javaEndRead, "3", name, p.channel, marker, field}
+	}
 	if set := "{" + name + "}:timeout"; p.permits {
 		try = func() bool {
 			return p.request("EVAL", javaTake, "2", name, set, field, strconv.FormatBool(p.expiring)) == int64(1)
@@ -115,6 +130,9 @@ func (p *jvm) wake() {
 		select {
 		case p.woken <- struct{}{}:
 		default:
+		}
+		for p.reads && len(p.woken) < p.waiters { // a writer's release wakes all readers
+			p.woken <- struct{}{}
 		}
 	})
 }

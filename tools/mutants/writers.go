@@ -1,0 +1,35 @@
+package main
+
+// writerRules say when a write lock may be handed off. Each names its guard.
+var writerRules = []struct {
+	rule
+	folder, test string
+}{
+	{rule{
+		"writers: no hand-off while Redis may have a read hold", "internal/engine/unlock_handoff.go",
+		"!o.ledger.Has(lease.Shared, 0) {", "!o.ledger.Has(lease.Shared, 0) && !OUT {",
+	}, "rwlock", "TestWriterDoesNotHandOffWhileRedisStillHasItsReadHold"},
+	{rule{
+		"writers: a turn is a tenth of the window", "internal/engine/acquire_turn.go",
+		"lasted < window/writerTurnsPerWindow", "(OUT || lasted < window/writerTurnsPerWindow)",
+	}, "test/turns", "TestLoneWritingClientKeepsAReaderOutForATenthOfTheWindow"},
+	{rule{
+		"writers: turns shrink as more clients wait", "internal/engine/acquire_turn.go",
+		"o.waitedForTurn+lasted < window", "(OUT || o.waitedForTurn+lasted < window)",
+	}, "test/turns", "TestShortReadsSucceedBesideManyWritingClients"},
+	{rule{
+		"writers: no hand-off while Java waits", "internal/engine/acquire_turn.go",
+		"if e.waiters.UnlistedWaitLocked(l.Key) {", "if !OUT && e.waiters.UnlistedWaitLocked(l.Key) {",
+	}, "test/turns", "TestJavaKeepsItsShareOfAReadWriteLockWhenWritersHandOff"},
+	{rule{
+		"writers: a pause just in case is no sign of Java", "lua/wrappers/in_line/write.lua",
+		"entryAt(list, place).want ~= '0'", "true",
+	}, "test/turns", "TestHandOffsGoOnAfterThePauseOfABusyWritingClient"},
+}
+
+func init() {
+	for _, r := range writerRules {
+		rules = append(rules, r.rule)
+		guards[r.name] = struct{ folder, test string }{r.folder, r.test}
+	}
+}
