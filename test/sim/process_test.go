@@ -157,8 +157,16 @@ func (p *process) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
+// writeHandOff is counted among the calls, to show that the schedules reach it.
+const writeHandOff = "write hand-off"
+
 // Observe is the observer of the clients. It has a bug that shows now and then.
-func (p *process) Observe(redlatch.Event) {
+func (p *process) Observe(e redlatch.Event) {
+	if e.Kind == redlatch.EventHandedOff && e.LockKind == "write" {
+		p.s.mu.Lock()
+		p.s.calls[writeHandOff]++
+		p.s.mu.Unlock()
+	}
 	if p.observed.Add(1)%8 == 0 {
 		panic("a bug in the observer")
 	}
@@ -264,7 +272,8 @@ type lock struct {
 }
 
 func (w *worker) lock(name string, spin func() backoff.BackOff) lock {
-	l := lock{name: name, spin: spin, shared: name == "order:read-write" && !w.one(3), values: []string{"a", "b"}}
+	shared := name == "order:read-write" && w.one(3) == w.p.s.mostlyWrites
+	l := lock{name: name, spin: spin, shared: shared, values: []string{"a", "b"}}
 	if w.one(2) {
 		l.values = []string{"b", "c"}
 	}

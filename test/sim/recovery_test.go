@@ -39,6 +39,9 @@ func storyOf(seed uint64) story {
 	if seed%16 == 12 {
 		return (*simulation).locksAreLost
 	}
+	if seed%16 == 10 {
+		return (*simulation).writersQueue
+	}
 	if seed%8 != 0 {
 		return nil
 	}

@@ -41,17 +41,18 @@ type record struct {
 type what string
 
 const (
-	entered  what = "entered"  // a lock was acquired
-	left     what = "left"     // it was released, or that failed with Text
-	excluded what = "excluded" // an owner that was certain of its lock could not enter it again
-	refused  what = "refused"  // an acquisition failed with Text
-	detached what = "detached" // a hold has become the ticket in Text, which is trusted Until
-	redeems  what = "redeems"  // a call of Resume or Release with that ticket is about to begin
-	resumed  what = "resumed"  // Resume has made a hold of it
-	broke    what = "broke"    // the nemesis did what Text says
-	mended   what = "mended"   // and has undone it, as far as needed
-	measured what = "measured" // what a process uses, at its start and at its end
-	stored   what = "stored"   // what the servers have after a time without faults; only for the reader
+	entered   what = "entered"   // a lock was acquired
+	left      what = "left"      // it was released, or that failed with Text
+	excluded  what = "excluded"  // an owner that was certain of its lock could not enter it again
+	refused   what = "refused"   // an acquisition failed with Text
+	detached  what = "detached"  // a hold has become the ticket in Text, which is trusted Until
+	redeems   what = "redeems"   // a call of Resume or Release with that ticket is about to begin
+	resumed   what = "resumed"   // Resume has made a hold of it
+	broke     what = "broke"     // the nemesis did what Text says
+	mended    what = "mended"    // and has undone it, as far as needed
+	measured  what = "measured"  // what a process uses, at its start and at its end
+	handedOff what = "handedOff" // a write lock was handed off; only one process reports that
+	stored    what = "stored"    // what the servers have after a time without faults; only for the reader
 )
 
 // usage is what a process uses.

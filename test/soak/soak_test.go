@@ -95,6 +95,8 @@ func soak(t testing.TB, seed uint64, topology string, length time.Duration) {
 		t.Log(v)
 		if !isLong() {
 			v.excuseWaits()
+		} else if complete && length >= time.Minute {
+			assert.Positive(t, v.writeHandOffs, "no write lock was handed off")
 		}
 		if len(v.wrong) > 0 { // one cause can have hundreds of effects
 			t.Errorf("%d things are wrong, the first are:\n%s", len(v.wrong), strings.Join(v.wrong[:min(len(v.wrong), 20)], "\n"))

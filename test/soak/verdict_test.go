@@ -20,6 +20,7 @@ import (
 type verdict struct {
 	lease                     int64
 	sections, inJava, refused int
+	writeHandOffs             int // in one process
 	overlaps                  int
 	excused                   map[string]int // the overlaps after a loss of data, by their causes
 	lateWrites, outdated      int            // outdated is what the gate has refused of them
@@ -182,6 +183,8 @@ func (v *verdict) collect(r *record) {
 		if inJava(r.Worker) && !r.Once {
 			v.gaveUp[r.Lock] = min(cmp.Or(v.gaveUp[r.Lock], r.At), r.At)
 		}
+	case handedOff:
+		v.writeHandOffs++
 	case measured:
 		began, known := v.begins[r.Worker]
 		if !known {
@@ -369,7 +372,7 @@ func (v *verdict) String() string {
 	for kind, d := range v.longest {
 		longest = append(longest, kinds[kind]+" "+d.Round(time.Millisecond).String())
 	}
-	return fmt.Sprintf("%d sections, %d of them in Java; %d attempts refused\n"+
+	return fmt.Sprintf("%d sections, %d of them in Java; %d attempts refused; %d hand-offs of a write lock in go1\n"+
 		"overlaps: %d, of them after a loss of data: %s\n"+
 		"late writes: %d, refused by the gate: %d; lost updates: %d\n"+
 		"sections under a permit: %d, %d of them in Java; tickets: %d, %d of them resumed\n"+
@@ -377,7 +380,7 @@ func (v *verdict) String() string {
 		"a process was passed over in %d turns at most, of %d that are allowed\n"+
 		"waiting beside one free lock that calls in Java excuse: %v at most, of %v that are allowed\n"+
 		"longest waits beside a free lock: %s; judged in the %v of %v that were without faults%s",
-		v.sections, v.inJava, v.refused, v.overlaps, v.excuses(), v.lateWrites, v.outdated, v.lostUpdates,
+		v.sections, v.inJava, v.refused, v.writeHandOffs, v.overlaps, v.excuses(), v.lateWrites, v.outdated, v.lostUpdates,
 		v.permits, v.javaPermits, len(v.tickets), v.resumed, v.windows, v.skipped,
 		v.passed, mostTurns, time.Duration(v.unjudged).Round(time.Millisecond), time.Duration(v.mostUnjudged()).Round(time.Second),
 		strings.Join(longest, ", "),

@@ -52,11 +52,7 @@ func runProcess(text string) (err error) {
 	if err != nil {
 		return err
 	}
-	open := openGo
-	if s.Java {
-		open = openJava
-	}
-	c, err := open(&s)
+	c, err := openProcess(&s, h)
 	if err != nil {
 		return err
 	}
@@ -104,9 +100,28 @@ func use() *usage {
 	return &usage{Goroutines: runtime.NumGoroutine(), Heap: int64(m.HeapAlloc)} //nolint:gosec // far below
 }
 
-func openGo(s *settings) (*client, error) { return openGoWith(s, func(*config.Config) {}) }
+// openProcess gives only one process an observer, so that the others run the code for none.
+func openProcess(s *settings, h *history) (*client, error) {
+	if s.Java {
+		return openJava(s)
+	}
+	var opts []redlatch.Option
+	if s.Name == "go1" {
+		opts = append(opts, redlatch.WithObserver(writeHandOffs{h}))
+	}
+	return openGoWith(s, func(*config.Config) {}, opts...)
+}
 
-func openClient(s *settings, change func(*config.Config)) (*redlatch.Client, error) {
+// writeHandOffs adds each hand-off of a write lock to a history.
+type writeHandOffs struct{ *history }
+
+func (o writeHandOffs) Observe(e redlatch.Event) {
+	if e.Kind == redlatch.EventHandedOff && e.LockKind == "write" {
+		o.add(record{What: handedOff, Lock: e.Lock})
+	}
+}
+
+func openClient(s *settings, change func(*config.Config), opts ...redlatch.Option) (*redlatch.Client, error) {
 	cfg, _, err := config.ReadRedissonYAML(strings.NewReader(s.YAML))
 	if err != nil {
 		return nil, err
@@ -124,7 +139,7 @@ func openClient(s *settings, change func(*config.Config)) (*redlatch.Client, err
 	change(&cfg)
 	var c *redlatch.Client
 	for began := time.Now(); time.Since(began) < endTimeout; { // the servers may be down
-		c, err = redlatch.Open(context.Background(), cfg)
+		c, err = redlatch.Open(context.Background(), cfg, opts...)
 		if err == nil {
 			break
 		}
@@ -132,8 +147,8 @@ func openClient(s *settings, change func(*config.Config)) (*redlatch.Client, err
 	return c, err
 }
 
-func openGoWith(s *settings, change func(*config.Config)) (*client, error) {
-	c, err := openClient(s, change)
+func openGoWith(s *settings, change func(*config.Config), opts ...redlatch.Option) (*client, error) {
+	c, err := openClient(s, change, opts...)
 	if err != nil {
 		return nil, err
 	}
