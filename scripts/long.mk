@@ -143,7 +143,7 @@ endurance: ## PAIRS=n of Lock and Unlock, locks held for a day of a virtual cloc
 fuzz: ## run every fuzz test for SECONDS=n each
 	@GOTOOLCHAIN=$(NEWER_GO) scripts/fuzz.sh "$(SECONDS)"
 
-bench: ## compare with other lock libraries; writes the benchmark pages; 20 minutes
+bench: ## compare with other lock libraries; writes the benchmark pages; 25 minutes
 	@scripts/setup.sh go redis java maven postgres mariadb
 	@go -C bench run ./compare -write .. $(ARGS)
 

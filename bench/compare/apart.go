@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -9,6 +10,18 @@ import (
 type runOfPart struct {
 	Machine machine
 	Load    float64
+	Nice    int `json:",omitempty"`
+}
+
+func (r report) run() runOfPart { return runOfPart{r.Machine, r.Load, r.Nice} }
+
+// Conditions says how busy the machine was, for the document.
+func (p *runOfPart) Conditions() string {
+	text := fmt.Sprintf("on %d cores, with a load average of %.1f at the start", p.Machine.Cores, p.Load)
+	if p.Nice != 0 {
+		text += fmt.Sprintf(", under `nice -n %d`", p.Nice)
+	}
+	return text
 }
 
 // String is for the document.
@@ -17,7 +30,7 @@ func (p *runOfPart) String() string { return p.Machine.String() }
 // addedTo puts the rows of this run into a report of another commit or machine. They say so, and
 // all else stays as it was.
 func (r report) addedTo(earlier report) report {
-	apart, rows := &runOfPart{r.Machine, r.Load}, []result(nil)
+	apart, rows := new(r.run()), []result(nil)
 	for _, c := range comparisons {
 		row := r.comparison(c.name)
 		row.Apart = apart
@@ -39,7 +52,9 @@ func (r report) addedTo(earlier report) report {
 func (r report) parts() (runs []string) {
 	all := []*runOfPart{}
 	for _, c := range r.Comparisons {
-		all = append(all, c.Apart)
+		if !strings.HasSuffix(c.Name, kindsName) { // that table names its own runs
+			all = append(all, c.Apart)
+		}
 	}
 	if r.Renewal != nil {
 		all = append(all, r.Renewal.Apart)
@@ -54,7 +69,7 @@ func (r report) parts() (runs []string) {
 
 // mark refers to the note about another run.
 func (r report) mark(p *runOfPart) string {
-	if p == nil {
+	if p == nil || !slices.Contains(r.parts(), p.String()) {
 		return ""
 	}
 	return " " + sign(slices.Index(r.parts(), p.String()))

@@ -24,6 +24,8 @@ type comparison struct {
 	replicated bool
 	// distant: a proxy makes each round trip as long as roundTrip, also that to the replica.
 	distant bool
+	// clustered: the servers are a cluster, which is distant too.
+	clustered bool
 	// sql is the database of a whole write, which is as distant as Redis; nil for other work.
 	sql *sqlStack
 	// computing is the number of goroutines that compete with the library for one processor.
@@ -59,7 +61,7 @@ func requestsInGo(l *libraries.Library) libraries.Opener {
 }
 
 // comparisons are all, in the order of the report.
-var comparisons = append([]*comparison{
+var comparisons = slices.Concat([]*comparison{
 	{
 		name: "requests of 1 caller", title: "1 caller", table: "requests", code: "free",
 		open: requests, load: libraries.Load{Callers: 1},
@@ -121,7 +123,7 @@ var comparisons = append([]*comparison{
 	freeSets(2), freeSets(20),
 	busySets(2, 1000, "accounts", 1), busySets(2, 20, "accounts", 1), busySets(20, 1000, "articles", 1),
 	busySets(2, 20, "accounts", 16), busySets(20, 1000, "articles", 16),
-}, wholeWrites()...)
+}, wholeWrites(), kindsOnACluster())
 
 // setsName begins the names of the comparisons that lock several names at once.
 const setsName = "sets of "

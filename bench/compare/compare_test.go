@@ -295,6 +295,7 @@ func TestNoPartOfTheCommandLineIsIgnored(t *testing.T) {
 		"-add -cases permits":       "needs -write",
 		"-add -write b":             "without holds",
 		"-render a -write b":        "measures nothing",
+		"-replicas 1 -write b":      "-replicas",
 		"-guard a -write b":         "either",
 	} {
 		_, err := parse(strings.Fields(line))

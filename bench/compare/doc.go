@@ -15,6 +15,11 @@
 //
 //	go -C bench run ./compare -cases sets -libraries redlatch,redislock
 //
+// Each kind of lock on a cluster takes 5 minutes. The second command records only that table:
+//
+//	go -C bench run ./compare -cases "fair lock on a cluster" -replicas 1
+//	make bench ARGS="-add -cases cluster"
+//
 // A nested call and a fenced transfer, each with a distant replica:
 //
 //	go -C bench run ./compare -cases nested,transfer

@@ -42,7 +42,7 @@ func render(folder string) error {
 }
 
 func (r report) document() (string, error) {
-	return page.Fill(pageTemplate+writesTemplate, functions, r)
+	return page.Fill(pageTemplate+writesTemplate+kindsTemplate, functions, r)
 }
 
 // tableRow is a result with its title on the page.
@@ -87,6 +87,8 @@ func (r report) redissonOf(rows []tableRow) string {
 // functions are those of the template.
 var functions = template.FuncMap{
 	"rows":      report.rows,
+	"kindRows":  report.kindRows,
+	"kindRuns":  report.kindRuns,
 	"deadline":  libraries.RequestDeadline.String,
 	"roundTrip": roundTrip.String,
 	"pool":      func() int { return libraries.RequestPool },

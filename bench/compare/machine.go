@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/redlatch/redlatch/bench/internal/jvm"
 	"github.com/redlatch/redlatch/bench/internal/libraries"
@@ -84,4 +85,13 @@ func machineLoad() (float64, error) {
 	}
 	minute, _, _ := strings.Cut(string(text), " ")
 	return strconv.ParseFloat(minute, 64)
+}
+
+// niceness is that of this process, which the servers and the JVM inherit.
+func niceness() (int, error) {
+	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
+	if runtime.GOOS == "linux" { // its system call returns 20 minus the niceness
+		priority = 20 - priority
+	}
+	return priority, err
 }

@@ -65,7 +65,7 @@ func chosenOverloads(words string, short bool) []overload {
 // ones only where requests share a name.
 func (s *session) overload(ctx context.Context, o overload) (errs error) {
 	fmt.Printf("\n%s\n", o.Name)
-	o.Run = runOfPart{s.report.Machine, s.report.Load}
+	o.Run = s.report.run()
 	for _, l := range s.libraries {
 		for _, fair := range []bool{false, true} {
 			if l.Service == nil || fair && (!l.Fair || !o.Traffic.OneName) {

@@ -17,6 +17,7 @@ import (
 type report struct {
 	Machine     machine
 	Load        float64 // of the machine when the run began: processes that ran or wanted to run
+	Nice        int     `json:",omitempty"` // the niceness of the run's processes
 	Turn        string
 	Comparisons []result
 	Holds       int // of the footprints

@@ -11,8 +11,8 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
-// serverWork is what a server has done: its CPU time since its start, and what it has run since its
-// counts were reset.
+// serverWork is what servers have done: their CPU time since their start, and what they have run
+// since their counts were reset.
 type serverWork struct {
 	cpu           time.Duration
 	scripts       int
@@ -21,24 +21,40 @@ type serverWork struct {
 	commands      int // all, also those that scripts call
 }
 
-func resetWork(s *redistest.Server) (serverWork, error) {
-	if _, err := s.TryDo("CONFIG", "RESETSTAT"); err != nil {
-		return serverWork{}, err
+// resetServers deletes the keys of the servers, and resets their counts.
+func resetServers(all []*redistest.Server) (serverWork, error) {
+	for _, s := range all {
+		if _, err := s.TryDo("FLUSHALL"); err != nil {
+			return serverWork{}, err
+		}
+		if _, err := s.TryDo("CONFIG", "RESETSTAT"); err != nil {
+			return serverWork{}, err
+		}
 	}
-	return readWork(s)
+	return readWork(all)
 }
 
-func readWork(s *redistest.Server) (w serverWork, err error) {
+// readWork returns the sum of what the servers have done.
+func readWork(all []*redistest.Server) (w serverWork, err error) {
+	for _, s := range all {
+		if err := w.add(s); err != nil {
+			return w, err
+		}
+	}
+	return w, nil
+}
+
+func (w *serverWork) add(s *redistest.Server) error {
 	reply, err := s.TryDo("INFO", "all")
 	if err != nil {
-		return w, err
+		return err
 	}
 	for line := range strings.Lines(reply.Text()) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		if name == "used_cpu_sys" || name == "used_cpu_user" {
 			seconds, err := strconv.ParseFloat(value, 64)
 			if err != nil {
-				return w, fmt.Errorf("read INFO: %w", err)
+				return fmt.Errorf("read INFO: %w", err)
 			}
 			w.cpu += time.Duration(seconds * float64(time.Second))
 		}
@@ -48,7 +64,7 @@ func readWork(s *redistest.Server) (w serverWork, err error) {
 		}
 		var calls, microseconds int
 		if _, err := fmt.Sscanf(value, "calls=%d,usec=%d,", &calls, &microseconds); err != nil {
-			return w, fmt.Errorf("read INFO: the line %q: %w", line, err)
+			return fmt.Errorf("read INFO: the line %q: %w", line, err)
 		}
 		w.commands += calls
 		switch command {
@@ -59,7 +75,7 @@ func readWork(s *redistest.Server) (w serverWork, err error) {
 			w.subscriptions += calls
 		}
 	}
-	return w, nil
+	return nil
 }
 
 // replicateFrom has the replica reach its master at an address, and waits until the link is up.
@@ -78,14 +94,5 @@ func (s servers) replicateFrom(ctx context.Context, address string) error {
 }
 
 func awaitReplication(ctx context.Context, s *redistest.Server, state string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for ctx.Err() == nil {
-		info, err := s.TryDo("INFO", "replication")
-		if err != nil || strings.Contains(info.Text(), state) {
-			return err
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return fmt.Errorf("wait for %s: %w", state, context.Cause(ctx))
+	return awaitReply(ctx, s, state, "INFO", "replication")
 }

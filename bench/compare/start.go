@@ -77,7 +77,7 @@ func (s *session) start(ctx context.Context) (err error) {
 
 	rounds := min(s.rounds, startRounds)
 	seeds := config.Cluster(nodes[0].Addr(), nodes[1].Addr())
-	s.report.Start = &start{Run: runOfPart{s.report.Machine, s.report.Load}, Rounds: rounds}
+	s.report.Start = &start{Run: s.report.run(), Rounds: rounds}
 	for _, c := range []startCase{
 		{"`Single`", config.Single(s.servers.single.Addr()), network.Dial, startRoundTrip},
 		{"`Primary`", config.Primary(s.servers.master.Addr()), network.Dial, startRoundTrip},

@@ -68,9 +68,10 @@ func within(ctx context.Context, limit time.Duration, call func(context.Context)
 	}
 }
 
-// servers are a Redis alone, one with a replica, and the databases that the run needs.
+// servers are a Redis alone, one with a replica, and the cluster and databases that the run needs.
 type servers struct {
 	single, master, replica *redistest.Server
+	cluster                 *cluster
 	databases               databases
 }
 
@@ -91,9 +92,13 @@ func (s servers) of(c *comparison) (*redistest.Server, libraries.Servers) {
 // them alike, and each round gives ratios of its own.
 // It returns those that have done all their turns, and the errors of the others.
 func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished []*player, err error) {
+	if c.clustered {
+		masters, addresses := s.cluster.masters()
+		return c.alternate(ctx, p, addresses, masters...)
+	}
 	server, addresses := s.of(c)
 	if !c.distant {
-		return c.alternate(ctx, p, server, addresses)
+		return c.alternate(ctx, p, addresses, server)
 	}
 	proxy, err := delay.Spawn(ctx, addresses.Master, roundTrip, 0)
 	if err != nil {
@@ -115,10 +120,10 @@ func (c *comparison) measure(ctx context.Context, p plan, s servers) (finished [
 			return nil, err
 		}
 	}
-	return c.alternate(ctx, p, server, addresses)
+	return c.alternate(ctx, p, addresses, server)
 }
 
-func (c *comparison) alternate(ctx context.Context, p plan, server *redistest.Server, addresses libraries.Servers) (finished []*player, err error) {
+func (c *comparison) alternate(ctx context.Context, p plan, addresses libraries.Servers, masters ...*redistest.Server) (finished []*player, err error) {
 	var players []*player
 	for _, l := range p.libraries {
 		if c.opener(l) != nil {
@@ -130,7 +135,7 @@ func (c *comparison) alternate(ctx context.Context, p plan, server *redistest.Se
 			l := players[(i+round)%len(players)] // each round begins with another one
 			if l.err == nil {
 				var t turn
-				t, l.err = l.play(ctx, server, c.computing)
+				t, l.err = l.play(ctx, masters, c.computing)
 				l.turns = append(l.turns, t)
 			}
 		}
@@ -203,12 +208,9 @@ func crowded(load libraries.Load) libraries.Load {
 	return load
 }
 
-func (p *player) play(ctx context.Context, s *redistest.Server, computing int) (t turn, err error) {
+func (p *player) play(ctx context.Context, masters []*redistest.Server, computing int) (t turn, err error) {
 	runtime.GC() // the garbage of the one before, and its keys
-	if _, err := s.TryDo("FLUSHALL"); err != nil {
-		return t, err
-	}
-	before, err := resetWork(s)
+	before, err := resetServers(masters)
 	if err != nil {
 		return t, err
 	}
@@ -218,7 +220,7 @@ func (p *player) play(ctx context.Context, s *redistest.Server, computing int) (
 	if err != nil {
 		return t, err
 	}
-	t.server, err = readWork(s)
+	t.server, err = readWork(masters)
 	t.server.cpu -= before.cpu
 	t.length = p.load.Time
 	return t, err

@@ -37,6 +37,9 @@ type Library struct {
 	HandOff Opener
 	// Sets has callers that draw several names for each section. Nil: it is not measured.
 	Sets Opener
+	// OfKind is like Sets for locks of one kind, and takes a single name without a multi-lock. Nil:
+	// the library lacks these kinds.
+	OfKind func(Kind) Opener
 	// Nested has callers that enter their own free lock twice. Nil: the library has no re-entry.
 	Nested Opener
 	// Transfers has callers that take two free fenced locks, and read both tokens. Nil: the library
@@ -61,6 +64,8 @@ type Opener func(ctx context.Context, s Servers, clients int) (Client, error)
 type Servers struct {
 	Master  string
 	Replica string // must have each lock before its owner gets it; empty: there is none
+
+	Cluster []string // the URLs of a cluster's masters, in place of Master; for Library.OfKind
 
 	SQL writes.Target // for Library.Writes
 }

@@ -18,7 +18,8 @@ var redlatchLibrary = &Library{
 	NoHandOff: redlatchPairs(config.Config{HandOffLimit: config.NoHandOff}),
 	Fair:      true, Waits: true, Replicates: true,
 	HandOff: handOff(redlatchProcesses),
-	Sets:    sets(redlatchSets),
+	Sets:    redlatchOfKind(Plain),
+	OfKind:  redlatchOfKind,
 	Permits: openRedlatchPermits,
 	Service: redlatchService(config.Config{}),
 	Job:     redlatchJob,
@@ -62,6 +63,9 @@ func openRedlatch(ctx context.Context, s Servers, cfg config.Config) (*redlatch.
 	cfg.Servers = config.Single("redis://" + s.Master)
 	if s.Replica != "" {
 		cfg.Servers = config.MasterSlave("redis://"+s.Master, "redis://"+s.Replica)
+	}
+	if s.Cluster != nil {
+		cfg.Servers = config.Cluster(s.Cluster...)
 	}
 	return redlatch.Open(ctx, cfg)
 }

@@ -28,6 +28,20 @@ func (a *Agent) LoadOneByOne(ctx context.Context, locks []Lock, length time.Dura
 	return a.load(ctx, &request{Op: "load", Locks: locks, LengthMs: length.Milliseconds(), OneByOne: true})
 }
 
+// Drawing says how the sections of LoadDrawing choose their locks.
+type Drawing struct {
+	Names int           // how many numbers a section draws; several make a multi-lock
+	Among int           // the numbers are 0 to Among-1
+	Hold  time.Duration // how long a section keeps its locks, in whole milliseconds
+}
+
+// LoadDrawing is like Load, but each section appends random numbers to the name of its lock.
+func (a *Agent) LoadDrawing(ctx context.Context, locks []Lock, d Drawing, length time.Duration) (LoadResult, error) {
+	return a.load(ctx, &request{
+		Op: "load", Locks: locks, LengthMs: length.Milliseconds(), Pool: d.Among, Draw: d.Names, HoldMs: d.Hold.Milliseconds(),
+	})
+}
+
 func (a *Agent) load(ctx context.Context, req *request) (result LoadResult, err error) {
 	value, err := a.call(ctx, req)
 	if err != nil {

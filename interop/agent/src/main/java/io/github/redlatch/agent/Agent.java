@@ -207,7 +207,11 @@ final class Agent {
         List<Load.Step> callers = new ArrayList<>();
         for (Request lock : request.objects("locks")) {
             LockSpec spec = LockSpec.read(lock);
-            callers.add(request.flag("oneByOne") ? stepOneByOne(spec.members()) : step(spec));
+            if (request.has("pool")) {
+                callers.add(new Drawing(locks, spec, request));
+            } else {
+                callers.add(request.flag("oneByOne") ? stepOneByOne(spec.members()) : step(spec));
+            }
         }
         if (callers.isEmpty()) {
             throw new BadRequest("a load needs locks");

@@ -85,7 +85,8 @@ final class Locks {
         return clients.putIfAbsent(name, client) == null;
     }
 
-    private RLock make(LockSpec spec) throws Exception {
+    /** A new object of this lock, which is not kept. */
+    RLock make(LockSpec spec) throws Exception {
         RedissonClient client = client(spec.client());
         if (!spec.in().isEmpty()) {
             return KeyLocks.make(client, spec);
