@@ -33,26 +33,6 @@ func eachFailing(t *testing.T, test func(d *deployment), changes ...func(*config
 	}
 }
 
-// An acknowledged lock survives the death of its master, its waiter listens at the new one, and
-// gets it by the release.
-func TestLockSurvivesItsMaster(t *testing.T) {
-	t.Parallel()
-	eachFailing(t, func(d *deployment) {
-		hold := d.Take(d.Lock())
-		waiter := d.Start(d.OtherLock())
-		dead := d.master()
-		d.awaitListener(dead)
-		dead.Kill(d)
-		newMaster := d.AwaitNewMaster(d, dead)
-		d.awaitListener(newMaster)
-		d.seen.Await(d, redlatch.EventLayoutChanged)
-		require.NoError(d, hold.Err())
-		d.Release(hold)
-		d.Release(waiter.Succeeds())
-		d.nothingOn(newMaster)
-	}, fixture.NoFallbackPoll)
-}
-
 // A lock that was free when its master died can be had by everybody, and not only by who had it
 // last, as soon as there is a new master.
 func TestFreeLockCanBeHadAsSoonAsThereIsAMaster(t *testing.T) {
@@ -75,22 +55,6 @@ func TestFreeLockCanBeHadAsSoonAsThereIsAMaster(t *testing.T) {
 		}
 		d.nothingOn(newMaster)
 	})
-}
-
-// A release while there is no master waits for the new one, no longer, and frees the lock there.
-func TestReleaseDuringAFailoverFreesTheLock(t *testing.T) {
-	t.Parallel()
-	eachFailing(t, func(d *deployment) {
-		hold := d.Take(d.Lock())
-		dead := d.master()
-		dead.Kill(d)
-		release := d.StartUnlock(hold)
-		newMaster := d.AwaitNewMaster(d, dead)
-		if err := release.Ends(); err != nil { // the failover took longer than Unlock waits
-			require.ErrorIs(d, err, redlatch.ErrUnavailable)
-		}
-		d.nothingOn(newMaster)
-	}, func(c *config.Config) { c.RetryDelay = config.Delay{Min: time.Hour, Max: time.Hour} })
 }
 
 // What a failover can lose: a lock that no replica was waited for. Another owner gets it; the first

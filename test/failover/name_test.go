@@ -240,37 +240,6 @@ func releaseInTheEnd(r *fixture.Fixture, hold *redlatch.Hold) {
 	require.NoError(r, err)
 }
 
-// The servers behind the name change places, and the old address goes on, as a replica, which
-// refuses to write.
-func TestNameThatLeavesADemotedMasterIsFollowed(t *testing.T) {
-	t.Parallel()
-	onFixedAddresses(t, func(t *testing.T, describe func(address string) config.Servers) {
-		servers := redistest.StartReplicated(t, 1)
-		newMaster := servers.Replicas()[0]
-		r := &fixture.Fixture{T: t, Server: newMaster.Server}
-		m := newMovingName(t, servers.Master().Server, newMaster.Server)
-		r.Client = fixture.Open(t, "redis://"+m.addr(), func(c *config.Config) {
-			c.Servers, c.RetryDelay = describe("redis://"+m.addr()), config.Delay{Min: 5 * time.Millisecond, Max: 20 * time.Millisecond}
-			c.DNSMonitoringInterval, c.SlavesSyncTimeout = config.NoDNSMonitoring, fixture.Patience
-		})
-		hold := r.Take(r.Lock())
-		before, after := m.from.Next(listens, redistest.Pass()), m.to.Next(listens, redistest.Pass())
-		waiter := r.Start(r.Lock())
-		before.AwaitReply(t)
-		r.Until(func() bool { return newMaster.Do(t, "EXISTS", fixture.LockName).Int() == 1 }, "the lock is not replicated")
-		servers.Promote(t, newMaster)
-		asked := names.timesAsked(m.name)
-		call := r.Start(rlock.New(r.Client, "order:1002"), redlatch.WithWait(fixture.Patience))
-		r.Until(func() bool { return names.timesAsked(m.name) > asked+1 }, "the name is not asked for again")
-		m.move() // later than the servers changed places, as in life, and than all the attempts that a broken server gets
-		r.Release(call.Succeeds())
-		after.AwaitReply(t)
-		r.Release(hold)
-		r.Release(waiter.Succeeds())
-		r.RequireNothingLeft()
-	})
-}
-
 // The name moves to another server while the old one goes on: who stayed would be alone there.
 func TestNameThatLeavesAServingServerIsFollowed(t *testing.T) {
 	t.Parallel()

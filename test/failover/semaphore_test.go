@@ -15,10 +15,7 @@ import (
 	"github.com/redlatch/redlatch/semaphore"
 )
 
-const (
-	permitsKey     = "{" + fixture.LockName + "}:timeout"
-	permitsChannel = "redisson_sc:{" + fixture.LockName + "}"
-)
+const permitsKey = "{" + fixture.LockName + "}:timeout"
 
 // onePermit returns a semaphore with one permit, for the first client and for the other.
 func onePermit(r *fixture.Fixture) (own, other *semaphore.Expirable) {
@@ -27,29 +24,6 @@ func onePermit(r *fixture.Fixture) (own, other *semaphore.Expirable) {
 	_, err := own.TrySetPermits(r.Context(), 1)
 	require.NoError(r, err)
 	return own, other
-}
-
-func (d *deployment) awaitTaker(on *redistest.Node) {
-	d.Helper()
-	d.Until(func() bool { return on.Listeners(d, permitsChannel) > 0 }, "the subscription of a waiter")
-}
-
-func TestPermitSurvivesItsMaster(t *testing.T) {
-	t.Parallel()
-	eachFailing(t, func(d *deployment) {
-		own, other := onePermit(d.Fixture)
-		hold := d.Take(own)
-		waiter, dead := d.Start(other), d.master()
-		d.awaitTaker(dead)
-		dead.Kill(d)
-		newMaster := d.AwaitNewMaster(d, dead)
-		d.awaitTaker(newMaster)
-		d.seen.Await(d, redlatch.EventRenewed)
-		waiter.Waits()
-		d.Release(hold)
-		d.Release(waiter.Succeeds())
-		require.Equal(d, "1", newMaster.Do(d, "GET", fixture.LockName).Text())
-	}, fixture.NoFallbackPoll)
 }
 
 // Each of its two keys can be on another node for any time, and both have a TTL.

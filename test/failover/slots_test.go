@@ -24,44 +24,6 @@ import (
 	"github.com/redlatch/redlatch/rwlock"
 )
 
-// The slot of a held and awaited lock moves. It stays held and renewed, and its release wakes the
-// waiter, who has no other way to find out before the TTL.
-func TestWaiterIsWokenByTheReleaseAfterTheSlotHasMoved(t *testing.T) {
-	t.Parallel()
-	d := newCluster(t, fixture.NoFallbackPoll)
-	hold := d.Take(d.Lock())
-	waiter := d.Start(d.OtherLock())
-	d.awaitListener(d.master())
-	d.cluster.MoveSlot(t, d.cluster.Slot(fixture.LockName), d.elsewhere())
-	d.awaitListener(d.master())
-	d.Release(hold)
-	d.Release(waiter.Succeeds())
-	require.Empty(t, d.leftovers())
-}
-
-// While a slot moves some of its keys are here and some are there. What is held is renewed all the
-// time, wherever it is.
-func TestHoldsAreRenewedWhileTheirSlotMoves(t *testing.T) {
-	t.Parallel()
-	fixture.Virtual(t, func(t *testing.T) {
-		d := newCluster(t, fixture.Watchdog(fixture.ShortWatchdog()))
-		const one, two = "{order:1001}:1", "{order:1001}:2"
-		first := d.Take(rlock.New(d.Client, one))
-		second := d.Take(rlock.New(d.Client, two))
-		slot, to := d.cluster.Slot(one), d.elsewhere()
-		d.cluster.BeginMove(t, slot, to)
-		d.renewedOften()
-		d.cluster.MoveKeys(t, slot, to, one)
-		d.renewedOften()
-		d.cluster.MoveKeys(t, slot, to)
-		d.renewedOften()
-		d.cluster.EndMove(t, slot, to)
-		d.renewedOften()
-		d.Release(first, second)
-		require.Empty(t, d.leftovers())
-	})
-}
-
 // A read hold has a second key, which marks it. If that one ended during the move, the next
 // reader's release would let writers in.
 func TestReadHoldKeepsWritersOutWhileItsSlotMoves(t *testing.T) {

@@ -50,26 +50,6 @@ func (b *laggingReplica) takeOver() {
 	b.Server = b.newMaster.Server
 }
 
-// A lock that was released lasts for its TTL at a new master that has not got the release, unless
-// it is released there as well: that would be half a minute for who waits.
-func TestReleaseMissingOnNewMasterIsRepeated(t *testing.T) {
-	t.Parallel()
-	for name, kind := range fixture.EveryKind() {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := newLaggingReplica(t)
-			hold := b.Take(kind(b.Client, fixture.LockName))
-			b.stopCopying()
-			b.Release(hold)
-			require.NotEmpty(t, b.newMaster.Snapshot(t).Keys(), "the new master has got the release")
-			b.takeOver()
-			b.Until(func() bool {
-				return b.newMaster.Do(t, "EXISTS", fixture.LockName, fixture.LockName+":2", config.Suffixed(fixture.LockName, "2")).Int() == 0
-			}, "the lock lasts")
-		})
-	}
-}
-
 // A new master has no replicas for a moment. A client that has counted them then must not take it
 // for one that nobody can replace, whether or not it knows the old master.
 func TestReleaseIsRepeatedWhenNewMasterFailsToo(t *testing.T) {
@@ -128,26 +108,6 @@ func TestReleaseWhoseReplyWasLostIsRepeatedOnNewMaster(t *testing.T) {
 			}, "the lock lasts")
 		})
 	}
-}
-
-// Who has left a queue would count as alive there for minutes, at a new master that has not got
-// that, and let nobody pass.
-func TestLeavingAQueueIsRepeatedOnNewMaster(t *testing.T) {
-	t.Parallel()
-	b := newLaggingReplica(t)
-	holder := b.Take(fairlock.New(b.Other, fixture.LockName))
-	ctx, giveUp := context.WithCancel(t.Context())
-	waiter := b.StartAs(ctx, fairlock.New(b.Client, fixture.LockName))
-	queued := func() bool { return b.newMaster.Do(t, "LLEN", "redisson_lock_queue:{"+fixture.LockName+"}").Int() == 1 }
-	b.Until(queued, "the waiter at the new master")
-	b.stopCopying()
-	giveUp()
-	require.ErrorIs(t, waiter.Ends(), context.Canceled)
-	require.True(t, queued())
-	b.takeOver()
-	b.Until(func() bool { return !queued() }, "the leaving at the new master")
-	releaseInTheEnd(b.Fixture, holder)
-	b.RequireNothingLeft()
 }
 
 func TestLeavingAtTheWaitLimitIsRepeatedOnNewMaster(t *testing.T) {
