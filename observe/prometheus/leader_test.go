@@ -60,7 +60,8 @@ func TestGaugeOfTheManualShowsWhoLeads(t *testing.T) {
 		campaign := func(ctx context.Context) {
 			client, registry := server.Client(), prometheus.NewRegistry()
 			registries = append(registries, registry)
-			go func() { _ = leadWithGauge(ctx, client, registry, block) }()
+			work := func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+			go func() { _ = leadWithGauge(ctx, client, registry, work) }()
 		}
 		first, resign := context.WithCancel(t.Context())
 		defer resign()

@@ -1,4 +1,4 @@
-package embedded_test
+package cost_test
 
 import (
 	"runtime"
@@ -7,13 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/embedded"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock/grouped"
 )
 
 // This test is not parallel, because it counts the allocations of the whole process.
 func TestGroupedLockAllocatesInProportionToItsValues(t *testing.T) {
-	client := open(t, newDatabase(), nil)
+	var cfg config.Config
+	fixture.Patient(&cfg)
+	client, err := embedded.OpenWith(t.Context(), cfg)
+	require.NoError(t, err)
+	defer client.Close()
 	bytesFor := func(n int) float64 {
 		values := make([]string, n)
 		for i := range values {

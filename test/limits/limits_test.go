@@ -1,4 +1,5 @@
-package config_test
+// Package limits_test loads the largest files that config accepts, and files made to be costly.
+package limits_test
 
 import (
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/springtest"
@@ -17,7 +19,13 @@ import (
 const (
 	springHead   = "spring.data.redis: {host: a.test, database: 3}\n"
 	redissonHead = "singleServerConfig: {address: 'redis://a.test:1', database: 3}\n"
+	ofQuarkus    = "quarkus.redisson.single-server-config."
+	inQuarkus    = ofQuarkus + "address=redis://a.test:1\n" + ofQuarkus + "database=${shop.db:1}\n"
 )
+
+type files = map[string]string
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // numbered repeats a format that has one number.
 func numbered(format string, n int) string {
@@ -36,6 +44,8 @@ func filled(start, format string) string {
 	}
 	return string(text)
 }
+
+func application(text string) files { return files{"application.yml": text} }
 
 func flat(text string) files { return files{"application.properties": text} }
 

@@ -1,9 +1,11 @@
 //go:build extras
 
-package prometheus_test
+package alerts_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	client "github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/observe/prometheus"
@@ -29,8 +33,12 @@ type recording []map[string]float64
 
 func samples(t *testing.T, m *prometheus.Metrics) map[string]float64 {
 	t.Helper()
+	registry, page := client.NewPedanticRegistry(), httptest.NewRecorder()
+	registry.MustRegister(m)
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil))
+	require.Equal(t, http.StatusOK, page.Code)
 	all := make(map[string]float64)
-	for line := range strings.Lines(scraped(t, m)) {
+	for line := range strings.Lines(page.Body.String()) {
 		if i := strings.LastIndexByte(line, ' '); line[0] != '#' {
 			value, err := strconv.ParseFloat(strings.TrimSpace(line[i:]), 64)
 			require.NoError(t, err)
@@ -93,7 +101,7 @@ func (m *monitor) add(scrapes recording, check func(fired []string)) {
 // evaluate writes a test for promtool to file, and returns the alerts of each namespace.
 func (m *monitor) evaluate(t *testing.T, file string) map[string][]string {
 	t.Helper()
-	rules, err := filepath.Abs("alerts.yml")
+	rules, err := filepath.Abs("../alerts.yml")
 	require.NoError(t, err)
 	ruleText, err := os.ReadFile(rules)
 	require.NoError(t, err)

@@ -1,6 +1,6 @@
 //go:build extras
 
-package prometheus_test
+package alerts_test
 
 import (
 	"context"
