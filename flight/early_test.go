@@ -67,7 +67,7 @@ func TestPodsReadTheBuiltValueTogether(t *testing.T) {
 // alerts count the events that have a cause, a long hold, a cut-off hold or a bad result.
 func TestHerdAfterHerdLogsNothingAndCausesNoAlert(t *testing.T) {
 	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
-		const herds = 40
+		herds := size.Sampled(40, 8)
 		var log fixture.LogBuffer
 		var groups []*group
 		seen := make(fixture.Events, 1000*herds)

@@ -154,8 +154,8 @@ func (e *entry) invalidate(ctx context.Context, g *group) error {
 	return redlatch.Run(ctx, g.Locker(key), func(context.Context) error { e.cached.Store(0); return nil })
 }
 
-func (e *entry) requireBuilds(t *testing.T, n int32) {
+func (e *entry) requireBuilds(t *testing.T, n int) {
 	t.Helper()
-	require.Equal(t, n, e.builds.Load(), "the builds")
+	require.Equal(t, n, int(e.builds.Load()), "the builds")
 	require.Zero(t, e.overlaps.Load(), "builds have overlapped")
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
-var seeds = flag.Uint64("seeds", size.Of[uint64](12, 200), "how many seeds the test of random trouble tries")
+var seeds = flag.Uint64("seeds", size.Of(size.Sampled[uint64](12, 1), 200), "how many seeds the test of random trouble tries")
 
 const (
 	stormLength  = time.Minute

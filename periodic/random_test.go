@@ -23,7 +23,7 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-var seeds = flag.Uint64("seeds", size.Of[uint64](16, 200), "how many seeds the test of random trouble tries")
+var seeds = flag.Uint64("seeds", size.Of(size.Sampled[uint64](16, 1), 200), "how many seeds the test of random trouble tries")
 
 // A round is the time from one due time to the next. The times below count from its due time.
 const (

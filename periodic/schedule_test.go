@@ -1,6 +1,7 @@
 package periodic_test
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/periodic"
 )
 
@@ -137,10 +139,11 @@ func TestScheduleThatStopsAdvancingIsLoggedOnceAndDoesNotEndRun(t *testing.T) {
 
 func TestJobGoesOnWhenItsScheduleAdvancesAgain(t *testing.T) {
 	t.Parallel()
-	for stands, runs := range map[time.Duration][]string{
+	runsAfter := map[time.Duration][]string{
 		20 * time.Minute: {"00:05 finished", "00:30 finished"},
 		4 * time.Hour:    {"00:05 finished", "04:10 finished"}, // longer than Run looks ahead
-	} {
+	}
+	for _, stands := range size.Sampled(slices.Sorted(maps.Keys(runsAfter)), []time.Duration{20 * time.Minute}) {
 		fleetCase(t, stands.String(), func(t *testing.T, f *fleet) {
 			f.schedule = scheduleFunc(func(t time.Time) time.Time {
 				if since := t.Sub(firstDue); since > 0 && since < stands {
@@ -150,7 +153,7 @@ func TestJobGoesOnWhenItsScheduleAdvancesAgain(t *testing.T) {
 			})
 			f.start(1)
 			at(stands + interval + maxDelay)
-			require.Subset(t, f.outcomes(), runs)
+			require.Subset(t, f.outcomes(), runsAfter[stands])
 			require.Equal(t, 1, f.log.Count(troubleWarning+`"the schedule does not advance`), "%s", &f.log)
 		})
 	}
@@ -170,7 +173,7 @@ func hourlyIn(t *testing.T, zone string) periodic.Schedule {
 // test/thirdparty has the same for the lines of robfig/cron.
 func TestJobOutlastsAParsersSlipWhenClocksChange(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
+	cases := []struct {
 		zone, starts string
 		runs         []string // in UTC
 	}{
@@ -180,7 +183,8 @@ func TestJobOutlastsAParsersSlipWhenClocksChange(t *testing.T) {
 		{"America/New_York", "2027-03-14T03:05:00-04:00", []string{"08:00", "09:00", "10:00"}},
 		// The schedule names the second 02:00 of that night only if it is asked before the first.
 		{"Europe/Berlin", "2027-10-31T00:55:00+02:00", []string{"23:00", "01:00", "02:00"}},
-	} {
+	}
+	for _, c := range size.Sampled(cases, cases[:1]) {
 		fleetCase(t, c.starts, func(t *testing.T, f *fleet) {
 			starts, err := time.Parse(time.RFC3339, c.starts)
 			require.NoError(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rwlock"
 )
@@ -38,13 +39,13 @@ func TestOneStallHasNoLastingEffect(t *testing.T) {
 	kinds := maps.Clone(queueingKinds)
 	kinds["fair"] = fairLock
 	kinds["read"] = readLock
-	for kind, wanted := range kinds {
+	for kind, wanted := range size.Sample(kinds) {
 		obstacle := wanted
 		if kind == "read" {
 			obstacle = queueingKinds["write"]
 		}
 		for state, held := range map[string]func(*redlatch.Client) redlatch.Locker{"hot": nil, "held": obstacle} {
-			for _, trip := range []time.Duration{2 * msec, 70 * msec} {
+			for _, trip := range size.Sampled([]time.Duration{2 * msec, 70 * msec}, []time.Duration{70 * msec}) {
 				t.Run(fmt.Sprint(kind, "/", state, "/", trip), func(t *testing.T) {
 					calm := callsAfterStall(t, wanted, held, trip, 0)
 					stalled := callsAfterStall(t, wanted, held, trip, 1500*msec)
@@ -103,7 +104,7 @@ func TestShortLimitsRecoverFromAStall(t *testing.T) {
 // fair waiter may ignore the later grants. A few answers can be wrong anyway, because an attempt
 // that is still in flight is no orphan yet.
 func TestLaterOrphanIsNoOtherOwner(t *testing.T) {
-	for _, kind := range []string{"plain", "write"} {
+	for _, kind := range size.Sampled([]string{"plain", "write"}, []string{"plain"}) {
 		var waiters []*arrival
 		for at := 300 * msec; len(waiters) < 20; at += 7100 * time.Microsecond {
 			waiter := &arrival{at: at, patience: patience{wait: 500 * msec}}

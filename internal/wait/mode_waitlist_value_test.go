@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/redlatchtest"
 )
@@ -41,7 +42,7 @@ func (s *stage) book(calls []*arrival, shared ...string) []*arrival {
 }
 
 func TestGroupedWaitersThatShareAValueSendFewScriptsEach(t *testing.T) {
-	const waiters = 200
+	waiters := size.Sampled(200, 40)
 	for name, values := range map[string]func(i int) []string{
 		"one value":          func(i int) []string { return []string{"a", strconv.Itoa(i)} },
 		"each set in 2 pods": func(i int) []string { return []string{"a", strconv.Itoa(i / 2)} },
@@ -71,7 +72,7 @@ func TestGroupedWaitersThatShareAValueSendFewScriptsEach(t *testing.T) {
 				scripts := stats["evalsha"] + stats["eval"]
 				t.Logf("%d scripts in %v", scripts, time.Since(began))
 				require.LessOrEqual(t, scripts, int64(20*waiters))
-				require.Less(t, time.Since(began), waiters*50*msec, "nobody waits for a poll")
+				require.Less(t, time.Since(began), time.Duration(waiters)*50*msec, "nobody waits for a poll")
 			})
 		})
 	}
@@ -196,7 +197,7 @@ func TestWaiterForTwoHotValuesIsServed(t *testing.T) {
 func TestSharedValueIsUsedWhileItsWaitersKeepGivingUp(t *testing.T) {
 	const released, end = 2 * time.Second, 6 * time.Second
 	for _, trip := range []time.Duration{msec, farAway} {
-		for way, p := range waysToGiveUp(time.Second) {
+		for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 			onStage(t, fmt.Sprint(trip, "/", way), func(s *stage) {
 				s.holdUntil(seats(s.other, "a"), released)
 				s.server.Delay(trip)

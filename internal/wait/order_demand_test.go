@@ -10,13 +10,14 @@ import (
 
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 func TestDemandsOfAMillionNamesStayBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := demands{session: &session.Session{Clock: clock.New()}, byLock: make(map[Key]*demand)}
 		wanted := all.join(Key{Name: "wanted"}, time.Second)
-		for i := range 1_000_000 {
+		for i := range size.Sampled(1_000_000, 2*maxIdle) {
 			all.leave(all.join(Key{Name: strconv.Itoa(i)}, time.Second))
 		}
 		require.Len(t, all.byLock, maxIdle+1)

@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/semaphore"
 )
 
@@ -40,7 +41,7 @@ func apiCalls(from time.Duration, load float64, end time.Duration) []*arrival {
 // In order of arrival, under a fifth of the capacity finishes.
 func TestHotSemaphoreServesCallersThatHangUp(t *testing.T) {
 	const load = 2.5
-	for _, pods := range []int{1, 3} {
+	for _, pods := range size.Sampled([]int{1, 3}, []int{3}) {
 		nearRedis(t, fmt.Sprint(pods, " pods"), func(s *stage) {
 			client, readLog := s.logging(config.ShedAuto)
 			clients := []*redlatch.Client{client, s.client, s.other}[:pods]

@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/internal/wait"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -74,7 +75,7 @@ func (s *stage) requireFinished(percent float64, calls []*arrival) {
 
 // The lock can serve a fifth of the calls, in each of three peaks.
 func TestHotLockServesCallersThatHangUp(t *testing.T) {
-	for kind, lock := range queueingKinds {
+	for kind, lock := range size.Sample(queueingKinds) {
 		nearRedis(t, kind, func(s *stage) {
 			client, readLog := s.logging(config.ShedAuto)
 			least := 16.0
@@ -100,7 +101,7 @@ func TestPatientCallersFinishBesideCallersThatHangUp(t *testing.T) {
 		{deadline: 1250 * msec},
 		{wait: 1200 * msec},
 	} {
-		for _, rate := range []float64{40, 100} {
+		for _, rate := range size.Sampled([]float64{40, 100}, []float64{40}) {
 			nearRedis(t, fmt.Sprint(p.wait, ",", p.deadline, ",", p.cancel, "/", rate), func(s *stage) {
 				patient := atRandom(arrival{at: 3 * time.Second, patience: p, work: handlerWork}, 3, 15*time.Second)
 				s.serve(plainLock(s.client), append(hurried(rate, 17*time.Second), patient...)...)
@@ -275,7 +276,7 @@ func TestHangUpsAtRandomTimesHarmNoOtherCall(t *testing.T) {
 // The context is only for the wait, so each holder's context is cancelled. The queue keeps growing,
 // and now and then a waiter does hang up.
 func TestCancellationAfterLockIsNoHangUp(t *testing.T) {
-	for kind, lock := range queueingKinds {
+	for kind, lock := range size.Sample(queueingKinds) {
 		nearRedis(t, kind, func(s *stage) {
 			client, readLog := s.logging(config.ShedAuto)
 			calls := steadily(42*msec, 8*time.Second, patience{deadline: 10 * time.Second})

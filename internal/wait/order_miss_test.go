@@ -18,6 +18,7 @@ import (
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/redlatchtest"
@@ -55,7 +56,7 @@ var queueingKinds = map[string]func(*redlatch.Client) redlatch.Locker{
 func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
 	const released, end = 2 * time.Second, 6 * time.Second
 	for kind, lock := range queueingKinds {
-		for way, p := range waysToGiveUp(time.Second) {
+		for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 			onStage(t, kind+"/"+way, func(s *stage) {
 				s.holdUntil(lock(s.other), released)
 				s.server.Delay(farAway)
@@ -70,7 +71,7 @@ func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
 func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
 	const period, spell, spells = 8 * time.Second, 2 * time.Second, 3
 	for _, trip := range []time.Duration{nextRegion, farAway} {
-		for way, p := range waysToGiveUp(time.Second) {
+		for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 			onStage(t, fmt.Sprint(trip, "/", way), func(s *stage) {
 				s.server.Delay(trip)
 				for at := time.Duration(0); at < spells*period; at += period {

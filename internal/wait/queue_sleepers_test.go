@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/countdown"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rlock"
@@ -135,7 +136,7 @@ func scriptsOfWaiters(t *testing.T, kind waitingKind, n int) (scripts int64) {
 }
 
 func TestManyWaitersSendAboutAsFewScriptsAsAFew(t *testing.T) {
-	for name, kind := range waitingKinds() {
+	for name, kind := range size.Sample(waitingKinds()) {
 		t.Run(name, func(t *testing.T) {
 			few, many := scriptsOfWaiters(t, kind, 10), scriptsOfWaiters(t, kind, 200)
 			t.Logf("%d scripts for 10 waiters, and %d for 200", few, many)

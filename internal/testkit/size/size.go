@@ -3,7 +3,9 @@ package size
 
 import (
 	"flag"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -15,6 +17,25 @@ func Of[T any](usual, long T) T {
 		return long
 	}
 	return usual
+}
+
+// Sampled returns few where the make targets run the race detector, which makes a load four or five
+// times slower, and learns little from its repetitions. Otherwise it returns all. make test runs
+// the library's tests in full, so a test that calls Sampled must not skip under -short.
+func Sampled[T any](all, few T) T {
+	if os.Getenv("REDLATCH_SAMPLE") != "" {
+		return few
+	}
+	return all
+}
+
+// Sample is like Sampled, and keeps every fourth case, in the order of their names.
+func Sample[V any](cases map[string]V) map[string]V {
+	few := make(map[string]V)
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(cases)), 4) {
+		few[names[0]] = cases[names[0]]
+	}
+	return Sampled(cases, few)
 }
 
 // DefaultParallel lets n tests run at a time, unless the command line has -parallel. TestMain must

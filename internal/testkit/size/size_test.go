@@ -18,3 +18,11 @@ func TestParallelOnTheCommandLineWinsOverThePackagesDefault(t *testing.T) {
 		require.Equal(t, want, *parallel, args)
 	}
 }
+
+func TestSampleKeepsEveryFourthCaseOnlyOnRequest(t *testing.T) {
+	all := map[string]int{"a": 1, "b": 2, "c": 3, "d": 4, "e": 5}
+	t.Setenv("REDLATCH_SAMPLE", "")
+	require.Equal(t, all, Sample(all))
+	t.Setenv("REDLATCH_SAMPLE", "1")
+	require.Equal(t, map[string]int{"a": 1, "e": 5}, Sample(all))
+}
