@@ -24,8 +24,9 @@ var (
 // History is a record of the calls to one lock, by all its owners. The zero History is empty. It is
 // safe for concurrent use.
 type History struct {
-	mu    sync.Mutex
-	calls []porcupine.Operation // guarded by mu
+	mu      sync.Mutex
+	calls   []porcupine.Operation // guarded by mu
+	reports []report              // guarded by mu
 }
 
 // Add records a call that has ended. began is the wall clock before it, ended after it, in

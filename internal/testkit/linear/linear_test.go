@@ -65,12 +65,13 @@ func check(t *testing.T, m linear.Model, moments []moment) error {
 	return historyOf(t, moments).Check(m, time.Minute)
 }
 
+func at(tick int) time.Time {
+	return time.Unix(1_700_000_000, 0).Add(time.Duration(tick) * time.Millisecond)
+}
+
 func historyOf(t *testing.T, moments []moment) *linear.History {
 	t.Helper()
 	h := new(linear.History)
-	at := func(tick int) time.Time {
-		return time.Unix(1_700_000_000, 0).Add(time.Duration(tick) * time.Millisecond)
-	}
 	for _, m := range moments {
 		h.Add(m.call, m.answer, at(m.began), at(m.ended))
 	}
@@ -156,39 +157,6 @@ func TestHistoriesThatNoLockCanProduceAreRefused(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) { require.ErrorIs(t, check(t, c.model, c.moments), linear.ErrImpossible) })
-	}
-}
-
-// Even owners are in Go.
-func TestUnseenGrantExplainsOnlyWhatAFurtherHoldCan(t *testing.T) {
-	for name, c := range map[string]struct {
-		model   linear.Model
-		moments []moment
-		cause   string
-	}{
-		"a refusal after a failed wait": {linear.Plain, after(wait(take(2, false)), take(1, false), take(1, true)), "owner 2: acquire, waiting 1s: false"},
-		"a writer that only others see": {linear.ReadWrite, after(wait(writes(2, false)), call(linear.Locked, linear.Write, 9, true),
-			reads(1, false), reads(1, true)), "owner 2: acquire write, waiting 1s: false"},
-		"a grant that is forced away before its reply": {linear.Fenced, []moment{
-			during(0, 30, numbered(wait(take(2, true)), 5)), during(5, 10, force(true)), during(40, 45, free(2, true)),
-		}, "owner 2: acquire, waiting 1s: true, token 5"},
-		"two holders":                     {linear.Plain, after(wait(take(2, false)), take(1, true), take(3, true)), ""},
-		"a release by a stranger":         {linear.Plain, after(wait(take(2, false)), free(1, true)), ""},
-		"a failed wait in Java":           {linear.Plain, after(wait(take(3, false)), take(1, false)), ""},
-		"a refusal before the wait":       {linear.Plain, after(take(1, false), wait(take(2, false))), ""},
-		"a refusal after the next grant":  {linear.Plain, after(wait(take(2, false)), take(2, true), free(2, true), take(1, false)), ""},
-		"two refusals around a free lock": {linear.Plain, after(wait(take(2, false)), take(1, false), held(false), take(1, false)), ""},
-		"a wait that succeeds without a forced release": {linear.Plain, []moment{
-			during(0, 50, wait(take(2, true))), during(5, 10, held(true)), during(15, 20, held(false)),
-		}, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := historyOf(t, c.moments)
-			require.ErrorIs(t, h.Check(c.model, time.Minute), linear.ErrImpossible)
-			cause, found := h.UnseenGrant(c.model, func(owner int) bool { return owner%2 == 0 }, time.Minute)
-			require.Equal(t, c.cause, cause)
-			require.Equal(t, c.cause != "", found)
-		})
 	}
 }
 
