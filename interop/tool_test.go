@@ -30,7 +30,7 @@ type tool struct {
 }
 
 var buildTool = sync.OnceValues(func() (string, error) {
-	program, err := filepath.Abs("../.build/redlatch") // make check has linked it already
+	program, err := filepath.Abs("../.build/redlatch") // make lint has linked it already
 	if err != nil {
 		return "", err
 	}

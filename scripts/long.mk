@@ -24,7 +24,6 @@ SITUATIONS ?= 1000
 PAIRS ?= 10000000
 # Only from the command line: many environments have a VERSION of their own.
 VERSION :=
-SINCE :=
 
 # A plain comma would end an argument of $(call).
 comma := ,
@@ -34,14 +33,16 @@ comma := ,
 	bench-quick bench-guard bench-fleet bench-cluster bench-maintenance bench-page api-record \
 	upgrade replay release pins
 
-# test/overload needs most of the time, and shares the processors with three other packages.
+# test/overload needs most of the time. The benchmarks and the tools have no part in any service.
 test-long: export REDLATCH_LONG = 1
-test-long: ## what make test-all shortens, at its full size and all with the race detector
-	@scripts/setup.sh go cc redis conda java maven postgres pgbouncer mariadb
-	@$(call tested,.,long,$(TESTFLAGS) -timeout 3h $(filter-out ./test/docs,$(WITHOUT_RACE)) ./internal/wait \
-		$$(scripts/packages-with.sh 'size[.]Of'))
-	@for module in $(filter-out bench $(RACED_MODULES),$(MODULES)); do \
-		$(call tested,$$module,long-$${module//\//-},$(TESTFLAGS) -timeout 3h ./...); done
+test-long: ## the suites of make test-all at their full size, and all with the race detector
+	@scripts/setup.sh
+	@scripts/lint.sh install
+	@status=0; \
+	($(call each,long-race,scripts/suites.sh race,$(TESTFLAGS) -timeout 3h)) || status=1; \
+	($(call each,long-system,scripts/suites.sh system | grep -vE '^(bench|tools) ',$(TESTFLAGS) -timeout 3h)) || status=1; \
+	($(call each,long-alone,scripts/suites.sh alone,$(TESTFLAGS) -p 1 -timeout 1h)) || status=1; \
+	exit $$status
 
 random: ## run the tests that draw their input with a new seed, or with SEED=n
 	@scripts/setup.sh go cc redis conda java maven
@@ -187,7 +188,7 @@ upgrade: ## test a program built on the last release beside one built on the wor
 
 replay: ## compare the wait list's scripts with those of AGAINST=commit in random histories
 	@scripts/setup.sh go redis
-	@go test -count=1 -v -timeout 30m -tags extras,upgrade -run WaitListBehaves ./test/upgrade -against=$(or $(AGAINST),$(error name the commit to compare with: make replay AGAINST=commit)) $(ARGS)
+	@go test -count=1 -v -timeout 30m -tags extras,upgrade,replay -run WaitListBehaves ./test/upgrade -against=$(or $(AGAINST),$(error name the commit to compare with: make replay AGAINST=commit)) $(ARGS)
 
 release: ## record, commit and tag VERSION=v0.1.0 in all modules; pushes nothing
 	@scripts/release.sh "$${VERSION:-}"

@@ -86,7 +86,7 @@ change context/context.go 'make(map[canceler]struct{})' 'make(map[canceler]int)'
 change context/context.go 'p.children[child] = struct{}{}' 'p.added++; p.children[child] = p.added'
 change context/context.go 'for child := range c.children {' 'byAge := func(a, b canceler) int { return c.children[a] - c.children[b] }
 	for _, child := range slices.SortedFunc(maps.Keys(c.children), byAge) {'
-gofmt -w "$copies/context/context.go" # make check also looks into .build
+gofmt -w "$copies/context/context.go" # make lint also looks into .build
 
 # Most goroutines of a schedule live for a short time. With 2 KB at the start, their stacks would
 # grow again and again: that was a fifth of all work.

@@ -4,7 +4,7 @@
 #
 #   scripts/stages.sh TARGET…
 #
-# A target can bring variables, as in "test-root ALONE=1".
+# A target can bring variables, as in "simulate SECONDS=60".
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

@@ -14,7 +14,7 @@ readonly dead=8743c9c0-0795-4907-87fd-6c719a6b4586:47 live=d5b64eb1-5e2c-47d1-b7
 port=${REDLATCH_VIEWS_PORT:-7379} # or the next one that is free
 dir=$(mktemp -d)
 mkdir -p .build
-go build -o .build/redlatch ./cmd/redlatch # make check has linked it already
+go build -o .build/redlatch ./cmd/redlatch # make lint has linked it already
 cp .build/redlatch "$dir"
 export PATH="$dir:$PATH" TERM=xterm-256color LC_ALL=C.UTF-8
 unset REDLATCH_CONFIG REDLATCH_PASSWORD TMUX

@@ -22,7 +22,7 @@ jobs:
           - docs lint vulncheck
           - checks smoke repeat alone
           - race
-          - suites
+          - system
     runs-on: ubuntu-latest
     # As root on Debian, .ci/run installs the servers, the databases and Java itself. The image has
     # Go. --init reaps the processes that the tests kill.
@@ -47,7 +47,7 @@ jobs:
       # a job starts from its last cache; only a new Go starts empty.
       - uses: actions/cache@v5
         with:
-          key: ${{ matrix.stages }} ${{ steps.go.outputs.version }} ${{ hashFiles('**/go.sum', '**/pom.xml', '.ci/run', '.golangci.yml', 'Makefile', 'scripts/lint.sh') }}
+          key: ${{ matrix.stages }} ${{ steps.go.outputs.version }} ${{ hashFiles('**/go.sum', '**/pom.xml', '.ci/run', '.golangci.yml', 'Makefile', 'scripts/lint.sh', 'scripts/suites.sh') }}
           restore-keys: ${{ matrix.stages }} ${{ steps.go.outputs.version }}
           # Java takes its home from the user's account, and not from HOME, which the runner changes.
           path: |

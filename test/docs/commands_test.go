@@ -76,7 +76,7 @@ func TestCommandsInTheDocsAreUnderstood(t *testing.T) {
 	require.Greater(t, checked, 60)
 }
 
-// buildTool returns the path of the program. It is where make check has built it, so that Go need
+// buildTool returns the path of the program. It is where make lint has built it, so that Go need
 // not link it again.
 var buildTool = sync.OnceValues(func() (string, error) {
 	path, err := filepath.Abs(root + "/.build/redlatch")

@@ -16,11 +16,10 @@ import (
 // target $BROKEN fails, and the target $SLOW first sleeps.
 const ciProject = `
 git init -q
-mkdir -p .ci scripts test/upgrade/testdata
-printf 'older\nlast\n' >test/upgrade/testdata/releases.txt
+mkdir -p .ci scripts
 cp "$SCRIPTS/../.ci/run" .ci
-cp "$SCRIPTS/stages.sh" "$SCRIPTS/side-by-side.sh" scripts
-echo '#!/bin/sh' | tee scripts/setup.sh >scripts/vulncheck.sh
+cp "$SCRIPTS/stages.sh" scripts
+echo '#!/bin/sh' | tee scripts/setup.sh scripts/lint.sh >scripts/vulncheck.sh
 chmod +x scripts/*
 echo 'test .DEFAULT: ; @[ $@ != "$(SLOW)" ] || sleep 60; echo $@ >>made; [ $@ != "$(BROKEN)" ]' >Makefile
 printf 'Makefile: ;\n.PHONY: test\n' >>Makefile
@@ -36,8 +35,8 @@ func newCIProject(t *testing.T) project {
 
 func TestOnlyAPlainRunOfCIEndsAtARedEarlyVerdict(t *testing.T) {
 	t.Parallel()
-	const early = "api check-source test example"
-	const all = early + " docs test-suites test-virtual test-root"
+	const early = "api lint-source test example"
+	const all = early + " docs test-system test-virtual test-alone"
 	for _, tt := range []struct{ command, made, failed string }{
 		{".ci/run", all, ""},
 		{"BROKEN=api .ci/run", early, "checks"},
@@ -45,8 +44,11 @@ func TestOnlyAPlainRunOfCIEndsAtARedEarlyVerdict(t *testing.T) {
 		{"BROKEN=docs .ci/run", all, "docs"},
 		{"BROKEN=test-virtual .ci/run", all, "repeat"},
 		{"BROKEN=lint-go .ci/run", all, "lint"},
-		{"BROKEN=check-contract .ci/run", all, "lint"},
-		{"BROKEN=api .ci/run checks smoke alone", early + " test-root", "checks"},
+		{"BROKEN=test-race .ci/run", all, "race"},
+		{"BROKEN=test-system .ci/run", all, "system"},
+		{"BROKEN=test-race .ci/run race", "", "race"},
+		{"BROKEN=build .ci/run", "", "preparation"},
+		{"BROKEN=api .ci/run checks smoke alone", early + " test-alone", "checks"},
 	} {
 		t.Run(tt.command, func(t *testing.T) {
 			t.Parallel()
@@ -59,8 +61,8 @@ func TestOnlyAPlainRunOfCIEndsAtARedEarlyVerdict(t *testing.T) {
 				require.Error(t, err, said)
 				require.Contains(t, said, "stage "+tt.failed+": FAILED")
 			}
-			const unordered = "build-plain|setup|linter|check-contract|lint-go"
-			require.Equal(t, tt.made, p.run(t, "grep -vxE '"+unordered+"' made | xargs"))
+			const unordered = "build|lint-go|test-race"
+			require.Equal(t, tt.made, p.run(t, "sed -E '/^("+unordered+")$/d' made | xargs"))
 		})
 	}
 }
@@ -75,11 +77,12 @@ func TestRedEarlyVerdictStopsTheLinter(t *testing.T) {
 	require.NotContains(t, p.run(t, "cat made"), "lint-go")
 }
 
-func TestChangedTestsAreThoseSinceTheGivenCommitOrTheLastRelease(t *testing.T) {
+func TestChangedTestsAreThoseSinceTheGivenCommitOrInTheLastCommit(t *testing.T) {
 	t.Parallel()
 	p := newCIProject(t)
-	head := p.run(t, "git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m a; git rev-parse HEAD")
-	for given, want := range map[string]string{head: head, "": "last", strings.Repeat("0", len(head)): "last"} {
+	const commit = "git -c user.name=a -c user.email=a@example.com commit -q --allow-empty -m a; git rev-parse HEAD"
+	parent, head := p.run(t, commit), p.run(t, commit)
+	for given, want := range map[string]string{head: head, "": parent, strings.Repeat("0", len(head)): parent} {
 		require.Contains(t, p.run(t, "REPEAT_SINCE="+given+" .ci/run repeat"), "make test-virtual SINCE="+want+" ")
 	}
 }

@@ -39,7 +39,7 @@ func TestLinterJudgesOnlyTheFilesOfItsCheckout(t *testing.T) {
 	size.NotShort(t)
 	linters, err := filepath.Glob("../../.build/golangci-lint-*/bin/golangci-lint")
 	require.NoError(t, err)
-	require.NotEmpty(t, linters, "golangci-lint is missing: run make linter")
+	require.NotEmpty(t, linters, "golangci-lint is missing: run scripts/lint.sh install")
 
 	const move = "cd ..; mv first second; cd second\n"
 	project(t.TempDir()).run(t, lintedProject+move+"scripts/lint.sh run")

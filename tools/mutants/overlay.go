@@ -29,7 +29,7 @@ func writeMutants(root, folder string) (o overlay, err error) {
 	}
 	o.Replace = make(map[string]string)
 	for file, text := range files {
-		formatted, err := format.Source([]byte(text)) // make check looks at all files
+		formatted, err := format.Source([]byte(text)) // make lint looks at all files
 		if err != nil {
 			return o, fmt.Errorf("format %s: %w", file, err)
 		}
