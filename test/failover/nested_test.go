@@ -266,7 +266,7 @@ func TestFailoverThatLosesNestedStepsLeavesOneOwnerAndThenAFreeLock(t *testing.T
 				countTo(c.lost)
 				if c.unanswered {
 					b.master.Freeze(t)
-					entry := b.StartAs(holds[0].Context(), lock)
+					entry := b.StartAs(holds[len(holds)-1].Context(), lock)
 					time.Sleep(toMaster)
 					b.takeOver()
 					holds = append(holds, entry.Succeeds())

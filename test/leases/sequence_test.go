@@ -58,6 +58,7 @@ type sequence struct {
 	tickets   []*ticket
 	minHold   promise // the longest minimum hold of any owner
 	goroutine sync.WaitGroup
+	calls     chan func() // for the goroutine that makes all calls, because others could not re-enter
 }
 
 func newSequence(t *testing.T, k kind, seed uint64, stream int, reached *tally) *sequence {
@@ -101,6 +102,13 @@ func (s *sequence) Observe(e redlatch.Event) {
 
 func (s *sequence) run() {
 	s.Cleanup(s.goroutine.Wait) // the test's context has ended by then
+	s.calls = make(chan func())
+	defer close(s.calls)
+	s.goroutine.Go(func() {
+		for call := range s.calls {
+			call()
+		}
+	})
 	for range steps {
 		s.step()
 	}
@@ -162,7 +170,7 @@ func (s *sequence) call(parent context.Context, what string, f func(context.Cont
 		defer end()
 	}
 	done := make(chan error, 1)
-	s.goroutine.Go(func() { done <- f(ctx) })
+	s.calls <- func() { done <- f(ctx) }
 	for pause := time.Millisecond; len(done) == 0 || s.inDoubt(); pause = min(2*pause, 16*time.Millisecond) {
 		if time.Since(c.began) > time.Minute {
 			s.fail("the call or its clean-up does not end")
