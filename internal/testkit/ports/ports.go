@@ -45,8 +45,8 @@ type RequestLocks map[string][]*redlatch.Hold
 func (r RequestLocks) Lock(ctx context.Context, client *redlatch.Client, key string,
 	opts ...redlatch.AcquireOption,
 ) (context.Context, error) {
-	if len(r[key]) > 0 {
-		ctx = r[key][0].Context()
+	if n := len(r[key]); n > 0 {
+		ctx = r[key][n-1].Context()
 	}
 	hold, err := rlock.New(client, key).Lock(ctx, opts...)
 	if err == nil {

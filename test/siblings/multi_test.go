@@ -1,0 +1,201 @@
+package siblings
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/fairlock"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rlock"
+)
+
+// batched returns members that no single script can take.
+func (w world) batched(n int) (members []redlatch.Locker) {
+	for i := range n {
+		members = append(members, fairlock.New(w.client, fmt.Sprintf("seat:%02d", i)))
+	}
+	return members
+}
+
+func TestSiblingsOfABatchedMultiLockLoseNoDeposit(t *testing.T) {
+	inWorld(t, func(w world) {
+		var a account
+		m := w.batched(6)
+		all := multilock.New(m...)
+		assert.NoError(w, times(3, locked(all, times(4, together(
+			locked(all, a.deposit),
+			locked(multilock.New(m[5], m[3], m[1]), a.deposit),
+			locked(multilock.New(m[3], m[4], w.lock("new")), a.deposit),
+			locked(m[3], a.deposit),
+		))))(bg))
+		assert.EqualValues(w, 48, a.Load())
+		assert.NotContains(w, w.log.String(), "WARN")
+		fixture.IsFree(w, m...)
+	})
+}
+
+// Of several single attempts at a lock that no sibling has, one must succeed.
+func TestOneOfTheSiblingsSingleAttemptsWins(t *testing.T) {
+	inWorld(t, func(w world) {
+		all := multilock.New(w.batched(20)...)
+		outer := fixture.Take(w, all)
+		withoutWinner := 0
+		for range 20 {
+			var won atomic.Int64
+			_ = times(4, locked(all, after(20*ms, func(context.Context) error { won.Add(1); return nil }), redlatch.WithWait(0)))(outer.Context())
+			require.LessOrEqual(w, won.Load(), int64(1))
+			withoutWinner += 1 - int(won.Load())
+		}
+		assert.Zero(w, withoutWinner, "rounds of 20")
+		fixture.Release(w, outer)
+	})
+}
+
+// eachShape runs test for each way to combine three locks, and for each of them as the busy member.
+func eachShape(t *testing.T, test func(w world, all, busy redlatch.Locker)) {
+	type locker = redlatch.Locker
+	with := func(l locker) locker { return redlatch.With(l, redlatch.WithNote("note")) }
+	for name, combine := range map[string]func(a, b, c locker) locker{
+		"plain":      func(a, b, c locker) locker { return multilock.New(a, b, c) },
+		"with":       func(a, b, c locker) locker { return multilock.New(with(a), with(b), with(c)) },
+		"nested":     func(a, b, c locker) locker { return multilock.New(a, with(multilock.New(b, c))) },
+		"hidden":     func(a, b, c locker) locker { return multilock.New(usersLocker{a}, usersLocker{b}, usersLocker{c}) },
+		"hidden two": func(a, b, c locker) locker { return multilock.New(usersLocker{a}, usersLocker{multilock.New(b, c)}) },
+		"red":        func(a, b, c locker) locker { return multilock.NewRed(a, b, c) },
+		"red hidden": func(a, b, c locker) locker { return multilock.NewRed(usersLocker{a}, usersLocker{b}, usersLocker{c}) },
+		"red nested": func(a, b, c locker) locker { return multilock.New(multilock.NewRed(a, b, c)) },
+	} {
+		for _, busy := range []int{0, 2} {
+			t.Run(fmt.Sprint(name, "/", busy), func(t *testing.T) {
+				inWorld(t, func(w world) {
+					m := []locker{w.lock("a"), w.lock("b"), w.lock("c")}
+					test(w, combine(m[0], m[1], m[2]), m[busy])
+				})
+			})
+		}
+	}
+}
+
+func TestRefusedSiblingKeepsTheOuterLease(t *testing.T) {
+	eachShape(t, func(w world, all, busy redlatch.Locker) {
+		long := redlatch.WithLease(10 * time.Minute)
+		outer := fixture.Take(w, all, long)
+		fixture.StartAs(w, outer.Context(), busy, long).Succeeds()
+		_, err := all.TryLock(outer.Context(), redlatch.WithLease(2*time.Second))
+		require.ErrorIs(w, err, redlatch.ErrNotAcquired)
+		assert.Greater(w, time.Until(outer.ValidUntil()), 9*time.Minute)
+		time.Sleep(time.Minute)
+		assert.NoError(w, outer.Err())
+	})
+}
+
+func TestWaitingSiblingKeepsTheOuterLeaseAndBlocksNobody(t *testing.T) {
+	eachShape(t, func(w world, all, busy redlatch.Locker) {
+		long := redlatch.WithLease(10 * time.Minute)
+		outer := fixture.Take(w, all, long)
+		inner := fixture.StartAs(w, outer.Context(), busy, long).Succeeds()
+		scripts := countScripts(w.relay)
+		waiter := fixture.StartAs(w, outer.Context(), all, redlatch.WithLease(5*time.Second))
+		time.Sleep(4 * time.Second)
+		assert.Zero(w, scripts.Load())
+		time.Sleep(20 * time.Second)
+		waiter.Waits()
+		require.NoError(w, outer.Err())
+		require.NoError(w, redlatch.Run(outer.Context(), w.lock("b"), nothing, redlatch.WithWait(0), long))
+		fixture.Release(w, inner)
+		fixture.Release(w, waiter.Succeeds(), outer)
+	})
+}
+
+// The sibling that has the new member re-enters the held one, and must not find it blocked.
+func TestMultiLockLetsSiblingsInWhileItWaitsForANewMember(t *testing.T) {
+	inWorld(t, func(w world) {
+		var a account
+		held, other := w.lock("held"), w.lock("other")
+		assert.NoError(w, under(held, together(
+			locked(other, after(time.Second, locked(held, after(time.Second, a.deposit), redlatch.WithWait(0)))),
+			after(10*ms, locked(multilock.New(held, other), a.deposit)),
+		)))
+		assert.EqualValues(w, 2, a.Load())
+	})
+}
+
+// The member has another name than its lock, so the call learns of the re-entry only by taking it.
+func TestMultiLockWaitsForTheSiblingOfAHiddenMember(t *testing.T) {
+	inWorld(t, func(w world) {
+		held, other := w.lock("held"), w.lock("other")
+		all := multilock.New(renamed{held, "a"}, other)
+		outer := fixture.Take(w, held)
+		stranger := fixture.Take(w, other)
+		waiter := fixture.StartAs(w, outer.Context(), all)
+		time.Sleep(time.Second)
+		inner := reenterElsewhere(w.T, outer.Context(), held)
+		fixture.Release(w, stranger)
+		time.Sleep(time.Second)
+		waiter.Waits()
+		fixture.Release(w, inner)
+		fixture.Release(w, waiter.Succeeds(), outer)
+	})
+}
+
+type renamed struct {
+	redlatch.Locker
+	name string
+}
+
+func (r renamed) Name() string { return r.name }
+
+// slowLocker takes longer than a multi-lock initially keeps its siblings out.
+type slowLocker struct{ redlatch.Locker }
+
+func (l slowLocker) Lock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	time.Sleep(100 * ms)
+	return l.Locker.Lock(ctx, opts...)
+}
+
+func TestSiblingsWithSlowNewMembersAllGetThrough(t *testing.T) {
+	inWorld(t, func(w world) {
+		var a account
+		var parts []work
+		held := w.lock("held")
+		for i := range 10 {
+			parts = append(parts, locked(multilock.New(held, slowLocker{w.lock(fmt.Sprint("new", i))}), a.deposit))
+		}
+		assert.NoError(w, under(held, together(parts...)))
+		assert.EqualValues(w, 10, a.Load())
+	})
+}
+
+// The outer hold takes its missing member later. The re-entry does so too, unless it has a lease.
+func TestRedLockKeepsSiblingsFromAMemberThatItTakesLater(t *testing.T) {
+	for holds, opts := range map[int][]redlatch.AcquireOption{1: {redlatch.WithLease(time.Minute)}, 2: nil} {
+		inWorld(t, func(w world) {
+			late := rlock.New(w.client, "c")
+			lock := multilock.NewRed(w.lock("a"), w.lock("b"), late)
+			stranger := fixture.Take(w, rlock.New(open(w.T, config.Single(w.server.URL())), "c"))
+			outer := fixture.Take(w, lock)
+			inner := fixture.StartAs(w, outer.Context(), lock, opts...).Succeeds()
+			fixture.Release(w, stranger)
+			time.Sleep(5 * time.Second)
+			count, err := late.HoldCount(bg, outer.Owner())
+			require.NoError(w, err)
+			require.Equal(w, holds, count)
+
+			sibling := fixture.StartAs(w, outer.Context(), late)
+			fixture.Release(w, reenterElsewhere(w.T, inner.Context(), late))
+			time.Sleep(time.Second)
+			sibling.Waits()
+			fixture.Release(w, inner)
+			fixture.Release(w, sibling.Succeeds(), outer)
+		})
+	}
+}
