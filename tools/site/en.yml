@@ -52,6 +52,9 @@ nav:
           - settings.md
           - benchmarks.md
   - For contributors:
+      - contributing/setup.md
+      - contributing/tour.md
+      - contributing/glossary.md
       - contributing/core.md
       - contributing/packages.md
       - contributing/changes.md
@@ -65,4 +68,5 @@ nav:
       - contributing/wire-protocol.md
       - contributing/multi-locks.md
       - contributing/grouped-locks.md
+      - contributing/documentation.md
       - contributing/releasing.md
