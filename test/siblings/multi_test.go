@@ -31,7 +31,7 @@ func TestSiblingsOfABatchedMultiLockLoseNoDeposit(t *testing.T) {
 		var a account
 		m := w.batched(6)
 		all := multilock.New(m...)
-		assert.NoError(w, times(3, locked(all, times(4, together(
+		require.NoError(w, times(3, locked(all, times(4, together(
 			locked(all, a.deposit),
 			locked(multilock.New(m[5], m[3], m[1]), a.deposit),
 			locked(multilock.New(m[3], m[4], w.lock("new")), a.deposit),
@@ -94,7 +94,7 @@ func TestRefusedSiblingKeepsTheOuterLease(t *testing.T) {
 		require.ErrorIs(w, err, redlatch.ErrNotAcquired)
 		assert.Greater(w, time.Until(outer.ValidUntil()), 9*time.Minute)
 		time.Sleep(time.Minute)
-		assert.NoError(w, outer.Err())
+		require.NoError(w, outer.Err())
 	})
 }
 
@@ -121,7 +121,7 @@ func TestMultiLockLetsSiblingsInWhileItWaitsForANewMember(t *testing.T) {
 	inWorld(t, func(w world) {
 		var a account
 		held, other := w.lock("held"), w.lock("other")
-		assert.NoError(w, under(held, together(
+		require.NoError(w, under(held, together(
 			locked(other, after(time.Second, locked(held, after(time.Second, a.deposit), redlatch.WithWait(0)))),
 			after(10*ms, locked(multilock.New(held, other), a.deposit)),
 		)))
@@ -138,7 +138,7 @@ func TestMultiLockWaitsForTheSiblingOfAHiddenMember(t *testing.T) {
 		stranger := fixture.Take(w, other)
 		waiter := fixture.StartAs(w, outer.Context(), all)
 		time.Sleep(time.Second)
-		inner := reenterElsewhere(w.T, outer.Context(), held)
+		inner := reenterElsewhere(w, outer.Context(), held)
 		fixture.Release(w, stranger)
 		time.Sleep(time.Second)
 		waiter.Waits()
@@ -170,7 +170,7 @@ func TestSiblingsWithSlowNewMembersAllGetThrough(t *testing.T) {
 		for i := range 10 {
 			parts = append(parts, locked(multilock.New(held, slowLocker{w.lock(fmt.Sprint("new", i))}), a.deposit))
 		}
-		assert.NoError(w, under(held, together(parts...)))
+		require.NoError(w, under(held, together(parts...)))
 		assert.EqualValues(w, 10, a.Load())
 	})
 }
@@ -191,7 +191,7 @@ func TestRedLockKeepsSiblingsFromAMemberThatItTakesLater(t *testing.T) {
 			require.Equal(w, holds, count)
 
 			sibling := fixture.StartAs(w, outer.Context(), late)
-			fixture.Release(w, reenterElsewhere(w.T, inner.Context(), late))
+			fixture.Release(w, reenterElsewhere(w, inner.Context(), late))
 			time.Sleep(time.Second)
 			sibling.Waits()
 			fixture.Release(w, inner)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/fairlock"
@@ -69,7 +69,7 @@ func (s *search) run() {
 	fixture.Release(s, outer)
 	for _, call := range calls {
 		fixture.WithinLimit(s, 5*time.Minute, call.Done, "the end of all goroutines")
-		assert.NoError(s, call.Err)
+		require.NoError(s, call.Err)
 	}
 	time.Sleep(time.Second)
 	fixture.IsFree(s, s.locks...)
