@@ -47,7 +47,7 @@ func TestMessagesAlertsAndCommentsLeadToTheManual(t *testing.T) {
 		}
 		return nil
 	}))
-	for _, path := range []string{"doc.go", "internal/fault/fault.go", "observe/prometheus/alerts.yml"} {
+	for _, path := range []string{"doc.go", "internal/reqerr/reqerr.go", "observe/prometheus/alerts.yml"} {
 		assert.True(t, found[path], "the search misses the references in %s", path)
 	}
 }
