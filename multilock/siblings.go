@@ -105,7 +105,7 @@ func (a *acquisition) enterAndCombine(pass int, planned reentries) (*hold, error
 	if isNested := a.siblings.call == nil; err != nil || isNested {
 		return h, err
 	}
-	if err := a.siblings.group.Keep(&h.links); err != nil {
+	if err := a.siblings.group.Keep(h.Links()); err != nil {
 		a.discard(h)
 		return nil, err
 	}

@@ -1,0 +1,42 @@
+package reqerr_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redlatch/redlatch/internal/conn"
+	"github.com/redlatch/redlatch/internal/fault"
+	"github.com/redlatch/redlatch/internal/replication"
+	"github.com/redlatch/redlatch/internal/reqerr"
+	"github.com/redlatch/redlatch/pubsub"
+)
+
+// Under an errgroup, one call's error becomes the cause of its siblings' context.
+func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
+	t.Parallel()
+	for name, sibling := range map[string]error{
+		"failed":      reqerr.OfRequest(io.EOF),
+		"unanswered":  reqerr.Describe(reqerr.OfRequest(context.DeadlineExceeded)),
+		"unconfirmed": replication.ErrRefusalDoubted,
+		"not sent":    &conn.NotSentError{Err: io.EOF},
+		"no channel":  &pubsub.RefusedError{Err: io.EOF},
+	} {
+		own := &fs.PathError{Op: "save", Err: sibling}
+		ctx, cancel := context.WithCancelCause(t.Context())
+		cancel(fmt.Errorf("order: %w", own))
+		err := reqerr.Describe(reqerr.EndOf(ctx, false))
+
+		assert.False(t, reqerr.FromServer(err), name)
+		assert.False(t, reqerr.Unanswered(err), name)
+		assert.False(t, reqerr.RanNothing(err), name)
+		assert.NotErrorIs(t, err, fault.ErrUnavailable, name)
+		var found *fs.PathError
+		assert.ErrorAs(t, err, &found, name)
+		assert.Same(t, own, found, name)
+	}
+}
