@@ -57,24 +57,24 @@ var lossRules = []rule{
 		"case present:\n", "case present:\nif OUT {\nreturn -1, true\n}\n",
 	},
 	{
-		"flush: a grant on its way is checked", "internal/upkeep/watchdog.go",
-		"return sent < w.suspectUpTo", "return !OUT && sent < w.suspectUpTo",
+		"flush: a grant on its way is checked", "internal/session/hold.go",
+		"return sent < s.suspectUpTo", "return !OUT && sent < s.suspectUpTo",
 	},
 	{
 		"flush: an ended hold is no witness", "internal/session/flush_watch.go",
-		"case !live:", "case !OUT && !live:",
+		"case !times.Live:", "case !OUT && !times.Live:",
 	},
 	{
 		"flush: another node's reply is no witness", "internal/session/flush_watch.go",
 		"case by != w.node:", "case !OUT && by != w.node:",
 	},
 	{
-		"flush: a lock is a witness only since its move", "internal/engine/engine.go",
-		"o.storedSince = e.now()", "if !OUT {\no.storedSince = e.now()\n}",
+		"flush: a lock is a witness only since its move", "internal/engine/record.go",
+		"if moved {", "if !OUT && moved {",
 	},
 	{
-		"flush: a permit is a witness only since its move", "semaphore/watchdog.go",
-		"h.storedSince = w.session.Now()", "if !OUT {\nh.storedSince = w.session.Now()\n}",
+		"flush: a permit is a witness only since its move", "semaphore/record.go",
+		"if moved {", "if !OUT && moved {",
 	},
 	{
 		"flush: a failed read is repeated", "internal/session/flush_watch.go",

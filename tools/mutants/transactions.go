@@ -27,7 +27,7 @@ var transactionRules = []rule{
 	},
 	{
 		"sqltx: each token has a fence", "sqltx/admission.go",
-		"return nil, noFenceError(hold.Name())", "if OUT { return all, nil }\nreturn nil, noFenceError(hold.Name())",
+		"return nil, noFenceError(p.Name)", "if OUT { return all, nil }\nreturn nil, noFenceError(p.Name)",
 	},
 	{
 		"sqltx: a nested call is refused", "sqltx/db.go",
