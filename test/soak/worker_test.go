@@ -117,7 +117,7 @@ type writeHandOffs struct{ *history }
 
 func (o writeHandOffs) Observe(e redlatch.Event) {
 	if e.Kind == redlatch.EventHandedOff && e.LockKind == "write" {
-		o.add(record{What: handedOff, Lock: e.Lock})
+		o.add(record{What: handedOff})
 	}
 }
 
