@@ -56,7 +56,7 @@ func Parse(name string) (Codec, error) {
 	case "jackson3", "org.redisson.codec.JsonJackson3Codec":
 		return Jackson3, nil
 	}
-	return 0, fmt.Errorf("the codec %q is not supported; there are string, kryo5, jackson and jackson3", clip.Text(name))
+	return 0, fmt.Errorf("the codec %q is not supported; use string, kryo5, jackson or jackson3", clip.Text(name))
 }
 
 // Encode returns the bytes that the codec makes of a value in Java. It fails if c is none of the
@@ -64,7 +64,7 @@ func Parse(name string) (Codec, error) {
 // its own errors.
 func Encode[V Value](c Codec, value V) ([]byte, error) {
 	if c < String || c > Jackson3 {
-		return nil, errors.New(c.String() + " is no codec; use codec.String, Kryo5, Jackson or Jackson3")
+		return nil, errors.New(c.String() + " is not a codec; use codec.String, Kryo5, Jackson or Jackson3")
 	}
 	switch id := any(value).(type) {
 	case UUID:
@@ -80,7 +80,7 @@ func Encode[V Value](c Codec, value V) ([]byte, error) {
 	}
 	text := v.String()
 	if !utf8.ValidString(text) {
-		return nil, fmt.Errorf("%q is not valid UTF-8, so no String in Java equals it", clip.Text(text))
+		return nil, fmt.Errorf("%q is not valid UTF-8, so it cannot equal any Java String", clip.Text(text))
 	}
 	return c.text(text), nil
 }

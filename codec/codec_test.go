@@ -55,7 +55,7 @@ func TestAUUIDIsNoString(t *testing.T) {
 	}
 	for _, text := range []string{"", "1001", "{" + id + "}", strings.ReplaceAll(id, "-", ""), id[:35] + "g"} {
 		_, err := codec.Encode(codec.Kryo5, codec.UUID(text))
-		require.ErrorContains(t, err, "is no UUID")
+		require.ErrorContains(t, err, "is not a 36-character UUID")
 	}
 }
 
@@ -80,7 +80,7 @@ func TestWhatJavaCannotHaveIsRefused(t *testing.T) {
 	}
 	for _, c := range []codec.Codec{-1, 0, codec.Jackson3 + 1} {
 		_, err := codec.Encode(c, int64(1))
-		require.ErrorContains(t, err, "is no codec")
+		require.ErrorContains(t, err, "is not a codec")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestParseKnowsOnlyCodecsThatEncodeAlike(t *testing.T) {
 	}
 	for _, name := range []string{"", "kryo", "org.redisson.codec.KryoCodec", "org.redisson.codec.TypedJsonJacksonCodec"} {
 		_, err := codec.Parse(name)
-		require.ErrorContains(t, err, "there are string, kryo5, jackson and jackson3")
+		require.ErrorContains(t, err, "use string, kryo5, jackson or jackson3")
 	}
 }
 

@@ -38,14 +38,14 @@ const (
 func (c Codec) uuid(text string, form uuidForm) ([]byte, error) {
 	id, err := uuid.Parse(text)
 	if err != nil || len(text) != len(id.String()) {
-		return nil, fmt.Errorf("%q is no UUID of 36 characters", clip.Text(text))
+		return nil, fmt.Errorf("%q is not a 36-character UUID", clip.Text(text))
 	}
 	switch {
 	case c == Kryo5: // two longs, each with its lowest byte first
 		b := binary.LittleEndian.AppendUint64([]byte(kryoClassUUID), binary.BigEndian.Uint64(id[:8]))
 		return binary.LittleEndian.AppendUint64(b, binary.BigEndian.Uint64(id[8:])), nil
 	case c != String && form == formUnknown:
-		return nil, errors.New("with Jackson, a UUID is another key since Redisson 4.2; use codec.UUIDBefore42 or UUIDSince42")
+		return nil, errors.New("with Jackson, the key for a UUID changed in Redisson 4.2; use codec.UUIDBefore42 or UUIDSince42")
 	case c != String && form == formTyped:
 		return fmt.Appendf(nil, `["java.util.UUID","%s"]`, id), nil
 	}

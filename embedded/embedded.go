@@ -44,7 +44,7 @@ import (
 // address names the server in logs and errors. Nothing is at that path.
 const address = "unix:///embedded"
 
-var errServerConfigured = errors.New("an embedded client connects to no server, and excludes no other process; " +
+var errServerConfigured = errors.New("an embedded client does not connect to a server or exclude other processes; " +
 	"leave Servers and Dialer unset, or use redlatch.Open")
 
 // Open returns a client with the default settings, whose locks count within this process only. ctx

@@ -98,7 +98,7 @@ func TestEmbeddedRefusesTheSettingsOfAServer(t *testing.T) {
 	t.Parallel()
 	for _, cfg := range []config.Config{{Servers: config.Single("127.0.0.1:1")}, {Dialer: embedded.ServerOf(0).Dial}} {
 		_, err := embedded.OpenWith(t.Context(), cfg)
-		require.ErrorContains(t, err, "excludes no other process")
+		require.ErrorContains(t, err, "does not connect to a server or exclude other processes")
 	}
 }
 

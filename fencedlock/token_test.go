@@ -226,11 +226,11 @@ func TestOnlyTheTokenOfAnUnusedLockIsForgotten(t *testing.T) {
 	forgets(1, false) // there is no counter
 	setAhead(t, server)
 	hold := fixture.Take(t, l)
-	refused(ahead+1, "holds it")
+	refused(ahead+1, "currently held")
 	require.NoError(t, hold.Err())
 	fixture.Release(t, hold)
 	fixture.Release(t, fixture.Take(t, l)) // used since
-	refused(ahead+1, "another token")
+	refused(ahead+1, "its latest token is not the one given")
 	requireCounter(t, server, ahead+2)
 	forgets(ahead+2, true)
 	require.Empty(t, server.Snapshot(t).Keys())

@@ -121,7 +121,7 @@ func TestPanicOrGoexitIsAnErrorOfAllCallersAndFreesTheKey(t *testing.T) {
 		logs  int
 	}{
 		"panic":  {panics, `(?s)^redlatch: build "lock:rebuild:prices": panic: no rows\n.*flight_test\.panics`, 1},
-		"Goexit": {exits, `^redlatch: build "lock:rebuild:prices": the build has called runtime.Goexit$`, 0},
+		"Goexit": {exits, `^redlatch: build "lock:rebuild:prices": the build called runtime.Goexit$`, 0},
 	} {
 		serverCase(t, name, func(t *testing.T, server *redlatchtest.Server) {
 			var log fixture.LogBuffer
@@ -137,7 +137,7 @@ func TestPanicOrGoexitIsAnErrorOfAllCallersAndFreesTheKey(t *testing.T) {
 			}
 			require.NoError(t, e.read(within(t, time.Second), g))
 			time.Sleep(time.Second)
-			require.Equal(t, c.logs, log.Count(`level=WARN msg="a build has failed" lock=lock:rebuild:prices error="panic: no rows`))
+			require.Equal(t, c.logs, log.Count(`level=WARN msg="a build failed" lock=lock:rebuild:prices error="panic: no rows`))
 		})
 	}
 }
@@ -168,7 +168,7 @@ func TestBuildThatIgnoresItsContextHoldsNeitherItsCallersNorTheKey(t *testing.T)
 			e.cached.Store(0)
 			require.NoError(t, e.read(within(t, lease), g))
 		}
-		require.Equal(t, 1, log.Count(`level=WARN msg="a build has failed" lock=lock:rebuild:prices error="the build ignores the end`))
+		require.Equal(t, 1, log.Count(`level=WARN msg="a build failed" lock=lock:rebuild:prices error="the build did not stop`))
 
 		e.cached.Store(0)
 		e.takes = 2 * time.Second

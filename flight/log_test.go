@@ -16,7 +16,7 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-const buildWarning = `level=WARN msg="a build has failed" lock=lock:rebuild:prices error=`
+const buildWarning = `level=WARN msg="a build failed" lock=lock:rebuild:prices error=`
 
 func failsAfter(d time.Duration) func(context.Context) (int64, error) {
 	return func(ctx context.Context) (int64, error) { return 0, errors.Join(sleep(ctx, d), errBuild) }
@@ -37,8 +37,8 @@ func TestOneWarningTellsWhatNoCallerLearns(t *testing.T) {
 		"the timeout":                   {failsAfter(time.Hour), []time.Duration{stays}, timedOut},
 		"the timeout, and all are gone": {failsAfter(time.Hour), []time.Duration{leaves}, timedOut},
 		"a panic, and all have left":    {panics, []time.Duration{leaves}, `"panic: no rows`},
-		"Goexit, and all have left":     {exits, []time.Duration{leaves}, `"redlatch: build \"lock:rebuild:prices\": the build has called`},
-		"a hang that ends in a failure": {hangs, []time.Duration{leaves}, `"the build ignores the end of its context`},
+		"Goexit, and all have left":     {exits, []time.Duration{leaves}, `"redlatch: build \"lock:rebuild:prices\": the build called`},
+		"a hang that ends in a failure": {hangs, []time.Duration{leaves}, `"the build did not stop when its context ended`},
 	} {
 		serverCase(t, name, func(t *testing.T, server *redlatchtest.Server) {
 			var log fixture.LogBuffer

@@ -108,7 +108,7 @@ func (w *worker) work(ctx context.Context, t *testing.T) {
 	}
 	if _, java := w.owner.(*javaOwner); !java {
 		// A failover can take longer than Unlock waits. The lock is released all the same.
-		released := errors.Is(err, redlatch.ErrUnavailable) && strings.Contains(err.Error(), "not confirmed the release")
+		released := errors.Is(err, redlatch.ErrUnavailable) && strings.Contains(err.Error(), "not confirm the release")
 		if err != nil && !released && ctx.Err() == nil {
 			t.Errorf("a worker in Go fails: %v", err)
 		}

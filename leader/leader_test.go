@@ -158,7 +158,7 @@ func TestTheLeaderHasItsToken(t *testing.T) {
 // Otherwise nobody leads, and nobody says why.
 func TestRunEndsWhenItsUserIsRefused(t *testing.T) {
 	t.Parallel()
-	for change, says := range map[string]string{"resetkeys": "the server's ACL refuses it", "resetpass": "WRONGPASS"} {
+	for change, says := range map[string]string{"resetkeys": "the server's ACL denied the request", "resetpass": "WRONGPASS"} {
 		t.Run(change, func(t *testing.T) {
 			t.Parallel()
 			server := redistest.Start(t, redistest.WithUser("shop on >s3cret ~* &* +@all"))

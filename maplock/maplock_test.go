@@ -34,7 +34,7 @@ func TestInvalidKeyFailsEachCallAndTouchesNothing(t *testing.T) {
 	held := redlatchtest.Hold(t, rlock.New(client, "carts"))
 	for why, k := range map[string]maplock.Key{
 		`"a\xff" is not valid UTF-8`: maplock.Of(client, "carts", codec.Kryo5, "a\xff"),
-		"Codec(0) is no codec":       maplock.Of(client, "carts", 0, int64(1)),
+		"Codec(0) is not a codec":    maplock.Of(client, "carts", 0, int64(1)),
 		"the name is empty":          maplock.Of(client, "", codec.String, "a"),
 		"allowed is 1 to 65536":      maplock.Of(client, strings.Repeat("m", config.MaxNameLength), codec.String, "a"),
 	} {

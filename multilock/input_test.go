@@ -62,14 +62,14 @@ func TestWrongMembersAreErrorsOfEachCall(t *testing.T) {
 		members []redlatch.Locker
 		words   []string
 	}{
-		{nil, []string{"without members"}},
+		{nil, []string{"needs at least one member"}},
 		{[]redlatch.Locker{a, nil, noLock, noMulti, &rlock.Lock{}}, []string{
 			"member 2 is nil", "member 3 is nil", "member 4 is nil", "member 5 is nil",
 		}},
 		{[]redlatch.Locker{a, rlock.New(client, "a", rlock.NonReentrant())}, []string{"same lock as member 1"}},
-		{[]redlatch.Locker{multilock.New(a, b), multilock.NewRed(b, rlock.New(client, "c"))}, []string{"member 2", "in common"}},
+		{[]redlatch.Locker{multilock.New(a, b), multilock.NewRed(b, rlock.New(client, "c"))}, []string{"member 2", "shares a lock with it"}},
 		{[]redlatch.Locker{a, multilock.New(), multilock.NewRed(b, nil)}, []string{
-			"member 2: a multi-lock without members", "member 3: member 2 is nil",
+			"member 2: a multi-lock needs at least one member", "member 3: member 2 is nil",
 		}},
 		{[]redlatch.Locker{a, multilock.New(b, nil)}, []string{" is nil"}}, // New numbers the members that it absorbs
 	} {

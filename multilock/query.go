@@ -65,7 +65,7 @@ func (l *Lock) IsHeldBy(ctx context.Context, o redlatch.Owner) (bool, error) {
 func isHeldBy(ctx context.Context, m redlatch.Locker, o redlatch.Owner) (bool, error) {
 	member, ok := m.(ownerChecker)
 	if !ok {
-		return false, fmt.Errorf("a %T can't tell who holds it; it has no method IsHeldBy", m)
+		return false, fmt.Errorf("a %T cannot report who holds it; it has no IsHeldBy method", m)
 	}
 	return member.IsHeldBy(ctx, o)
 }

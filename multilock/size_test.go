@@ -36,7 +36,7 @@ func TestTooManyMembersAreRefused(t *testing.T) {
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		_, err := lock.TryLock(ended)
-		require.ErrorContains(t, err, "10001 locks; at most 10000", name)
+		require.ErrorContains(t, err, "10001 locks, but at most 10000", name)
 		require.Less(t, len(err.Error()), 1000)
 	}
 }
@@ -93,7 +93,7 @@ func TestDeepNestingIsRefused(t *testing.T) {
 	}
 	fixture.IsFree(t, lock)
 	_, err := multilock.New(lock).TryLock(t.Context())
-	require.ErrorContains(t, err, "101 levels of nested multi-locks; at most 100")
+	require.ErrorContains(t, err, "nested 101 levels deep, but at most 100")
 }
 
 // BenchmarkSize shows that the time for each member does not grow with their number.

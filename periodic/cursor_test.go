@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	troubleWarning = `level=WARN msg="a job may leave out or repeat due times" lock=lock:job:report error=`
+	troubleWarning = `level=WARN msg="a job may skip or repeat scheduled runs" lock=lock:job:report error=`
 	setBackWarning = troubleWarning + `"the clock was set back by `
 	year           = 365 * 24 * time.Hour
 )

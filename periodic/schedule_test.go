@@ -82,7 +82,7 @@ func TestScheduleWithoutATimeIsLoggedAndEndsRunAtOnce(t *testing.T) {
 			require.Less(t, p.run.Took, time.Second)
 			f.requireReports()
 			p.stop()
-			require.Equal(t, 1, f.log.Count(`level=WARN msg="a job is never due, because its schedule has no further time" lock=lock:job:report`))
+			require.Equal(t, 1, f.log.Count(`level=WARN msg="a job is never due, because its schedule has no more run times" lock=lock:job:report`))
 		})
 	}
 }
@@ -213,7 +213,7 @@ func TestScheduleIsRefusedOnlyIfTwoDueTimesInARowAreWrong(t *testing.T) {
 			p := f.start(1)
 			at(interval + maxDelay)
 			if refused {
-				require.ErrorContains(t, p.run.Ends(), "counts from the time of the question")
+				require.ErrorContains(t, p.run.Ends(), "is relative to the time it is queried")
 			} else {
 				f.requireRuns("00:05 finished", "00:10 finished")
 			}

@@ -20,7 +20,7 @@ import (
 const skipMarkNumber = 0
 
 const skipWarning = "a job skips the due time before its start, because another program may have done that run; " +
-	"WithMaxDelay makes such a run up"
+	"use WithMaxDelay to catch up on such runs"
 
 // markLateStart marks a due time as skipped if its delay was over at the start. Otherwise a deploy
 // across a new job's first due time would lose that run. If the mark can't be set, only that run is

@@ -11,7 +11,7 @@ import (
 )
 
 const skipWarning = `level=WARN msg="a job skips the due time before its start, because another program may have ` +
-	`done that run; WithMaxDelay makes such a run up" lock=lock:job:report due=2000-01-01T`
+	`done that run; use WithMaxDelay to catch up on such runs" lock=lock:job:report due=2000-01-01T`
 
 // defaultCase is fleetCase for a job without options, which is due at each full hour. The test
 // begins at 00:04:50.

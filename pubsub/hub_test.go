@@ -28,7 +28,7 @@ func TestNoConnectionIsOpenedBeforeTheFirstJoin(t *testing.T) {
 }
 
 func TestAHubWithoutConnectIsAProgrammingError(t *testing.T) {
-	require.PanicsWithValue(t, "pubsub: Options.Connect is nil; give a function that opens a dedicated connection",
+	require.PanicsWithValue(t, "pubsub: Options.Connect is nil; provide a function that opens a dedicated connection",
 		func() { pubsub.New(pubsub.Options{}) })
 }
 

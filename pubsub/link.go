@@ -104,11 +104,11 @@ func (l *link) run() {
 	for l.awaitWork() {
 		c, err := l.connect()
 		if err != nil {
-			l.failed("can't connect for lock messages", err, true)
+			l.failed("cannot connect for lock messages", err, true)
 			continue
 		}
 		if !l.lostAt.IsZero() {
-			l.log.Info("connected again for lock messages")
+			l.log.Info("reconnected for lock messages")
 			l.changed(nil, time.Since(l.lostAt))
 			l.lostAt = time.Time{}
 		}
@@ -306,12 +306,12 @@ func (l *link) unsubscribeBatch(c *conn) error {
 	var stuck error
 	apply := func(ch *channel, err error) error {
 		if err = l.unsubscribeRepliedLocked(ch, err); needsNewConnection(err) {
-			stuck = fmt.Errorf("the server refused to end the subscription of %s: %w", ch.name, err)
+			stuck = fmt.Errorf("the server refused to unsubscribe from %s: %w", ch.name, err)
 			return nil
 		}
 		return err
 	}
-	if err := l.send(c, batch, unsubscribeTimeout, c.unsubscribe, apply, "the server keeps a channel that nobody needs"); err != nil {
+	if err := l.send(c, batch, unsubscribeTimeout, c.unsubscribe, apply, "the server is keeping a subscription that is no longer needed"); err != nil {
 		return err
 	}
 	return stuck
@@ -391,7 +391,7 @@ func (l *link) checkHealth(c *conn) (bool, error) {
 	if err != nil || refusal == nil {
 		return err == nil, err
 	}
-	l.log.Debug("the server has problems; unsubscribing later", slog.Any("error", refusal))
+	l.log.Debug("the server is having problems; will unsubscribe later", slog.Any("error", refusal))
 	l.hub.mu.Lock()
 	defer l.hub.mu.Unlock()
 	for _, ch := range l.toUnsubscribe.pop(l.toUnsubscribe.size) {

@@ -186,7 +186,7 @@ func TestSpinBackOffThatStopsEndsTheWait(t *testing.T) {
 	} {
 		_, err := rlock.New(client, name, rlock.Spin(stops)).Lock(t.Context())
 		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
-		require.ErrorContains(t, err, "back-off")
+		require.ErrorContains(t, err, "backoff")
 	}
 	fixture.Release(t, hold)
 	require.Empty(t, server.Snapshot(t).Entries)
@@ -221,6 +221,6 @@ func TestSpinPauseWithoutAUnitIsAnError(t *testing.T) {
 	t.Parallel()
 	client := redlatchtest.New(t).Client()
 	_, err := rlock.New(client, name, rlock.Spin(rlock.ConstantSpin(64))).TryLock(t.Context())
-	require.ErrorContains(t, err, "the pause of Spin: 64ns is below 1ms")
+	require.ErrorContains(t, err, "the pause passed to Spin: 64ns is less than 1ms")
 	fixture.IsFree(t, rlock.New(client, name, rlock.Spin(rlock.ConstantSpin(time.Millisecond))))
 }

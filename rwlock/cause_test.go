@@ -14,7 +14,7 @@ import (
 	"github.com/redlatch/redlatch/rwlock"
 )
 
-const hotLockWarning = "wanted more often than it can serve"
+const hotLockWarning = "overloaded"
 
 // causeCounter counts the causes of failed calls, as the metrics do.
 type causeCounter struct {

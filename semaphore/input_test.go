@@ -31,16 +31,16 @@ func TestBadInputIsRefusedAtOnceAndChangesNothing(t *testing.T) {
 			require.ErrorIs(r, err, semaphore.ErrRange, "number %d", i)
 		}
 		for words, err := range map[string]error{
-			"WithMinHold":       second(e.Lock(ctx, redlatch.WithMinHold(time.Second))),
-			"no id of a permit": e.ReleaseIDs(ctx, id, "abc"),
-			"named twice":       e.ReleaseIDs(ctx, id, strings.ToUpper(id)),
-			"lease 0s":          e.UpdateLease(ctx, id, 0),
-			"lease -2ns":        second(e.Expire(ctx, -2)),
-			"lease -1ns":        second(s.TrySetPermitsFor(ctx, 1, -1)),
-			"is negative":       second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(-1)).Lock(ctx)),
-			"3µs is below 1ms":  second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(3000)).Lock(ctx)),
-			"more than half":    second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(time.Minute)).Lock(ctx)),
-			"TrySetPermits":     second(semaphore.NewExpirable(r.Client, "never set").TryLock(ctx)),
+			"WithMinHold":          second(e.Lock(ctx, redlatch.WithMinHold(time.Second))),
+			"not a permit id":      e.ReleaseIDs(ctx, id, "abc"),
+			"listed twice":         e.ReleaseIDs(ctx, id, strings.ToUpper(id)),
+			"lease 0s":             e.UpdateLease(ctx, id, 0),
+			"lease -2ns":           second(e.Expire(ctx, -2)),
+			"lease -1ns":           second(s.TrySetPermitsFor(ctx, 1, -1)),
+			"is negative":          second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(-1)).Lock(ctx)),
+			"3µs is less than 1ms": second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(3000)).Lock(ctx)),
+			"more than half":       second(semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(time.Minute)).Lock(ctx)),
+			"TrySetPermits":        second(semaphore.NewExpirable(r.Client, "never set").TryLock(ctx)),
 		} {
 			require.ErrorContains(r, err, words)
 		}

@@ -53,7 +53,7 @@ func TestDBJoinsNoTransactionOfItsBaseOrSibling(t *testing.T) {
 				if inner == outer {
 					require.NoError(t, err)
 				} else {
-					require.ErrorContains(t, err, "of another DB")
+					require.ErrorContains(t, err, "on a different DB")
 				}
 			}
 		}

@@ -112,8 +112,8 @@ func TestBadArgumentsTakeNoLock(t *testing.T) {
 		}{
 			{(*sqltx.DB[*transaction])(nil).Run(ctx, w.lock, w.work), "the DB is nil"},
 			{new(sqltx.DB[*transaction]).Run(ctx, w.lock, w.work), "the DB is nil"},
-			{sqltx.New(nil, nil).Run(ctx, w.lock, func(context.Context, *sql.Tx) error { return nil }), "the *sql.DB is nil"},
-			{w.db.Run(ctx, nil, w.work), "needs a lock"},
+			{sqltx.New(nil, nil).Run(ctx, w.lock, func(context.Context, *sql.Tx) error { return nil }), "the *sql.DB or the function passed to NewFrom is nil"},
+			{w.db.Run(ctx, nil, w.work), "need a lock"},
 			{w.db.Run(ctx, w.lock, nil), "and a function"},
 			{w.db.Run(ctx, w.lock, w.work, redlatch.WithLease(-1)), "WithLease"},
 			{w.db.Run(ctx, accounts.Locker(), w.work), "member"},

@@ -36,7 +36,7 @@ func TestFailedJoinRollsBackBeforeItReturns(t *testing.T) {
 				require.True(t, w.locked(), name)
 				return nil
 			})
-			require.ErrorContains(t, err, "the error of a Join was ignored", name)
+			require.ErrorContains(t, err, "an error from Join was ignored", name)
 			require.NotErrorIs(t, err, sqltx.ErrMaybeCommitted, name)
 			require.Equal(t, []string{"begin", "rollback", "goes on"}, w.history(), name)
 		})
@@ -78,7 +78,7 @@ func TestRunMatchesTheFirstFailureOfAJoin(t *testing.T) {
 			})
 			requireNotCommitted(t, err, errWork, true)
 			require.ErrorIs(t, err, ofWork)
-			require.NotContains(t, err.Error(), "needs a lock")
+			require.NotContains(t, err.Error(), "need a lock")
 		})
 	}
 }

@@ -191,11 +191,11 @@ func TestJoinRefusesHalfOfARedLock(t *testing.T) {
 
 func TestIgnoredFailureOfAJoinRollsBack(t *testing.T) {
 	for words, fail := range map[string]func(context.Context, world){
-		errWork.Error(): func(ctx context.Context, w world) { _ = w.join(ctx, func(context.Context) error { return errWork }) },
-		"has not taken": func(ctx context.Context, w world) { _ = w.db.Join(ctx, rlock.New(w.client, "other"), w.work) },
-		"another DB":    func(ctx context.Context, w world) { _ = sqltx.NewWith(w.database).Join(ctx, w.lock, w.work) },
-		"needs a lock":  func(ctx context.Context, w world) { _ = w.db.Join(ctx, nil, w.work) },
-		"has panicked": func(ctx context.Context, w world) {
+		errWork.Error():  func(ctx context.Context, w world) { _ = w.join(ctx, func(context.Context) error { return errWork }) },
+		"has not taken":  func(ctx context.Context, w world) { _ = w.db.Join(ctx, rlock.New(w.client, "other"), w.work) },
+		"a different DB": func(ctx context.Context, w world) { _ = sqltx.NewWith(w.database).Join(ctx, w.lock, w.work) },
+		"need a lock":    func(ctx context.Context, w world) { _ = w.db.Join(ctx, nil, w.work) },
+		"Join panicked": func(ctx context.Context, w world) {
 			defer func() { _ = recover() }()
 			_ = w.join(ctx, func(context.Context) error { panic(errWork) })
 		},
@@ -268,7 +268,7 @@ func TestWorkThatLeavesAJoinBehindRollsBack(t *testing.T) {
 				synctest.Wait()
 				return nil
 			})
-			require.ErrorContains(t, err, "a Join still ran")
+			require.ErrorContains(t, err, "a Join was still running")
 			require.False(t, w.locked())
 			require.Error(t, <-joined, "nil would say that the part may commit")
 			synctest.Wait()

@@ -53,7 +53,7 @@ func TestEachWaitLimitBoundsTheWaitForTheDatabase(t *testing.T) {
 		"MaxWait": {maxWait: 5 * time.Second, want: 5 * time.Second},
 		"short":   {option: 50 * time.Millisecond, want: 3 * time.Second},
 	} {
-		for _, obstacle := range []string{"the pool has no free connection", `the database holds the row of the lock "row:1" in the table rows`} {
+		for _, obstacle := range []string{"the pool has no free connection", `another transaction has locked the row for lock "row:1" in table rows`} {
 			inWorld(t, func(t *testing.T, w world) {
 				var log fixture.LogBuffer
 				w.client = w.redis.Open(config.Config{MaxWait: c.maxWait}, log.Option())
@@ -65,7 +65,7 @@ func TestEachWaitLimitBoundsTheWaitForTheDatabase(t *testing.T) {
 				if c.option > 0 {
 					opts = append(opts, redlatch.WithWait(c.option))
 				}
-				word := "in the table rows"
+				word := "in table rows"
 				if obstacle == "the pool has no free connection" {
 					w.beginTakes, word = time.Hour, obstacle
 				}
@@ -101,7 +101,7 @@ func TestWaitsForTheDatabaseThatHaveNoLimit(t *testing.T) {
 }
 
 func TestLockBehindAHeldRowIsNotCalledHot(t *testing.T) {
-	const hot, stalled = "wanted more often than it can serve", "waits for the database"
+	const hot, stalled = "overloaded", "waits for the database"
 	for _, deadline := range []time.Duration{500 * time.Millisecond, 2 * time.Second} {
 		inWorld(t, func(t *testing.T, w world) {
 			var log fixture.LogBuffer
@@ -125,7 +125,7 @@ func TestLockBehindAHeldRowIsNotCalledHot(t *testing.T) {
 
 			err := sqltx.NewWith(pool).Run(w.within(deadline), lock, w.work)
 			requireNotCommitted(t, err, context.DeadlineExceeded, false)
-			require.ErrorContains(t, err, "in the table rows")
+			require.ErrorContains(t, err, "in table rows")
 
 			pool.takes.Store(0)
 			offer()

@@ -133,7 +133,7 @@ func TestSetupsRunInOrderBeforeTheFencesAndWithoutTheWaitLimit(t *testing.T) {
 		}
 		base := w.db.WithSetup(step("first"))
 		db := base.WithSetup(step("second"))
-		base.WithSetup(step("of another DB"))
+		base.WithSetup(step("on a different DB"))
 		require.NoError(t, db.Run(t.Context(), inRows[int](w, "row:", "rows").Locker(1), w.work, redlatch.WithWait(time.Second)))
 		history := w.history()
 		require.Equal(t, []string{"begin", "first", "second"}, history[:3])
@@ -189,7 +189,7 @@ func TestFailedSetupStartsNothingAndTheNextCallCommits(t *testing.T) {
 		setup = func(context.Context) error { return errWork }
 		requireNotCommitted(t, w.db.Run(t.Context(), w.lock, w.work), errWork, false)
 		setup = func(ctx context.Context) error { return w.db.Join(ctx, w.lock, w.work) } // would read before the fences
-		requireRefused(t, w.db.Run(t.Context(), w.lock, w.work), "set-up")
+		requireRefused(t, w.db.Run(t.Context(), w.lock, w.work), "setup")
 		setup = func(context.Context) error { panic(errWork) }
 		require.Panics(t, func() { _ = w.db.Run(t.Context(), w.lock, w.work) })
 		require.Equal(t, []string{"begin", "rollback", "begin", "rollback", "begin", "rollback"}, w.history())

@@ -108,7 +108,7 @@ const retryPause = 250 * time.Millisecond
 // says, until ctx is done.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if 0 < l.retryFor && l.retryFor < time.Millisecond {
-		return nil, fmt.Errorf("RetryFor: %v is below 1ms; a duration needs its unit, such as time.Second", l.retryFor)
+		return nil, fmt.Errorf("RetryFor: %v is less than 1ms; a duration needs a unit, such as time.Second", l.retryFor)
 	}
 	giveUp := time.Now().Add(l.retryFor)
 	for {
@@ -132,7 +132,7 @@ func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 // so it must not use the core's internal check.
 func checked(hold *redlatch.Hold, err error) (*redlatch.Hold, error) {
 	if end := hold.Err(); err == nil && errors.Is(end, redlatch.ErrNotHeld) && !errors.Is(end, redlatch.ErrLost) {
-		return nil, fmt.Errorf("redlatch: %w: the Locker has returned no error, but a hold that is nil, zero or released; "+
+		return nil, fmt.Errorf("redlatch: %w: the Locker returned a nil, zero or released hold without an error; "+
 			"to mock a lock, use redlatchtest.NewLocker", redlatch.ErrNotStarted)
 	}
 	return hold, err

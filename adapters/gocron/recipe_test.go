@@ -176,7 +176,7 @@ func TestProcessThatLosesDoesNotWait(t *testing.T) {
 			return time.Since(began)
 		}
 		_, err := locker.RetryFor(10).Lock(t.Context(), "report")
-		require.ErrorContains(t, err, "RetryFor: 10ns is below 1ms")
+		require.ErrorContains(t, err, "RetryFor: 10ns is less than 1ms")
 		retrying := locker.RetryFor(5 * time.Second)
 		require.Zero(t, lockTakes(t.Context(), retrying, redlatch.ErrNotAcquired))
 

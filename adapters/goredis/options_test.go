@@ -54,7 +54,7 @@ func classified[S goredis.Source](t *testing.T, valid S) {
 		o.Elem().Set(reflect.ValueOf(valid).Elem())
 		o.Elem().FieldByIndex(field.Index).Set(value)
 		_, err := goredis.Config(o.Interface().(S))
-		require.ErrorContains(t, err, field.Name+" can't be taken over", "%T", valid)
+		require.ErrorContains(t, err, field.Name+" is not supported", "%T", valid)
 	}
 }
 

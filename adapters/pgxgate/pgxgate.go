@@ -47,7 +47,7 @@ type Gate struct{ gate *sqlgate.Gate }
 // New describes the gate of a table, as sqlgate.New does. The Dialect may be left out.
 func New(t sqlgate.Table) (*Gate, error) {
 	if t.Dialect != 0 && t.Dialect != sqlgate.Postgres {
-		return nil, fmt.Errorf("pgxgate: Dialect is %v; set it to Postgres, or leave it out", t.Dialect)
+		return nil, fmt.Errorf("pgxgate: Dialect is %v; set it to Postgres, or leave it unset", t.Dialect)
 	}
 	t.Dialect = sqlgate.Postgres
 	g, err := sqlgate.New(t)

@@ -75,7 +75,7 @@ func TestOptionsThatLeadElsewhereAreRefused(t *testing.T) {
 			field.Set(reflect.ValueOf(&net.TCPAddr{}))
 		}
 		_, err := rueidis.Config(clusterClient{}, o)
-		require.ErrorContains(t, err, "can't be taken over", name)
+		require.ErrorContains(t, err, "is not supported", name)
 	}
 }
 

@@ -64,7 +64,7 @@ func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error
 	case rueidis.ClientModeStandalone:
 		cfg.Servers = config.Single(addresses[0])
 	default:
-		return config.Config{}, fmt.Errorf("rueidis: a client in mode %q can't be taken over; write a config.Config", mode)
+		return config.Config{}, fmt.Errorf("rueidis: a client in mode %q is not supported; write a config.Config", mode)
 	}
 	if o.AlwaysRESP2 {
 		cfg.Servers = cfg.Servers.WithRESP2()
@@ -77,14 +77,14 @@ func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error
 func refuse(o rueidis.ClientOption) error {
 	switch {
 	case o.DialFn != nil || o.DialCtxFn != nil:
-		return errors.New("rueidis: a function that connects can't be taken over; " +
+		return errors.New("rueidis: a custom dial function is not supported; " +
 			"write a config.Config with a Dialer")
 	case o.Dialer.Resolver != nil || o.Dialer.LocalAddr != nil || o.Sentinel.Dialer.Resolver != nil || o.Sentinel.Dialer.LocalAddr != nil:
-		return errors.New("rueidis: the Resolver or LocalAddr of a Dialer can't be taken over; " +
-			"write a config.Config with a Dialer, or pass a copy of the options without it if the same servers are reached then")
+		return errors.New("rueidis: a Dialer's Resolver or LocalAddr is not supported; " +
+			"write a config.Config with a Dialer, or pass a copy of the options without that field if it still reaches the same servers")
 	case o.Standalone.EnableRedirect && o.Sentinel.MasterSet == "": // rueidis ignores it with sentinels
-		return errors.New("rueidis: Standalone.EnableRedirect can't be taken over, so locks would not follow a failover; " +
-			"write a config.Config that names the master and its replicas by config.Replicated")
+		return errors.New("rueidis: Standalone.EnableRedirect is not supported, so locks would not follow a failover; " +
+			"write a config.Config that lists the master and its replicas with config.Replicated")
 	default:
 		return nil
 	}

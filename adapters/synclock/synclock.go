@@ -75,7 +75,7 @@ func (l *locker) Lock() {
 	}
 }
 
-var errPanicked = errors.New("synclock: the caller's code has panicked in an earlier Lock")
+var errPanicked = errors.New("synclock: the caller's code panicked in an earlier Lock")
 
 func (l *locker) acquire() (*redlatch.Hold, error) {
 	for {

@@ -68,7 +68,7 @@ var wrongArguments = map[string]string{
 	"release":                                   `release needs one ticket or "-", not 0 arguments`,
 	"release -":                                 "the ticket is empty",
 	"release job":                               `free a lock by its name with "redlatch unlock"`,
-	"release rl1.AAAA":                          "it is cut off or damaged",
+	"release rl1.AAAA":                          "it is truncated or corrupted",
 	"watch --every 1us job":                     "--every is 1µs",
 	"top --sort x":                              "allowed are waiting, rate, held and name",
 	"run --cluster --redis nowhere j -- ls":     `--redis is "nowhere"`,

@@ -36,11 +36,11 @@ func TestLockOfAnotherKindAdvisesTheSameKindFirst(t *testing.T) {
 	server, client := fixture.StartServer(t)
 	fixture.Take(t, rwlock.New(client, "job").Read())
 	_, err := rlock.New(client, "job").TryLock(t.Context())
-	require.Regexp(t, "use the same kind .* choose another name", err)
+	require.Regexp(t, "use the same kind .* choose a different name", err)
 
 	code, _, stderr := here(t, "run", "--redis", server.URL(), "-n", "job", "--", "true")
 	require.Equal(t, cli.ExitUnavailable, code)
-	require.Regexp(t, "read/write.* the same kind with --kind .* choose another name", stderr)
+	require.Regexp(t, "read/write.* the same kind with --kind .* choose a different name", stderr)
 	code, _, stderr = here(t, "run", "--redis", server.URL(), "-n", "--kind", "write", "job", "--", "true")
 	require.Equal(t, cli.ExitNotAcquired, code, stderr)
 }

@@ -64,8 +64,8 @@ func TestErrorsOfTheToolNameNoFieldOfTheLibrary(t *testing.T) {
 	for flags, words := range map[string]string{
 		"string --redis " + server.URL():                                   "ShedLock",
 		"string --kind fair --redis " + server.URL():                       "another library's lock",
-		"job --restart-delay 1h --redis " + server.URL():                   "--restart-delay lets it",
-		"job --restart-delay 1h --redis redis://app:word@" + server.Addr(): "leave --restart-delay out",
+		"job --restart-delay 1h --redis " + server.URL():                   "--restart-delay prevents it",
+		"job --restart-delay 1h --redis redis://app:word@" + server.Addr(): "do not set --restart-delay",
 	} {
 		_, _, stderr := here(t, strings.Fields("run -n "+flags+" -- true")...)
 		require.Contains(t, stderr, words)

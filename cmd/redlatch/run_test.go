@@ -210,7 +210,7 @@ func TestServerThatStartsLaterIsWaitedFor(t *testing.T) {
 	line := []string{"run", "--redis", "redis://" + guarded.Addr(), "--wait", "1h", "job"}
 	code, _, stderr := here(t, append(line, child("exit", "0")...)...)
 	require.Equal(t, cli.ExitUnavailable, code)
-	require.Contains(t, stderr, "log-in")
+	require.Contains(t, stderr, "requires authentication")
 }
 
 func TestSignalsAreForwarded(t *testing.T) {
@@ -394,7 +394,7 @@ func TestKeyThatIsNoLockIsAnError(t *testing.T) {
 	code, stdout, stderr := here(t, with(server, nil, child("print"))...)
 	require.Equal(t, cli.ExitUnavailable, code)
 	require.Empty(t, stdout)
-	require.Contains(t, stderr, "holds something else")
+	require.Contains(t, stderr, "holds other data")
 }
 
 func TestCommandThatCannotRunHasTheShellsCodesAndTakesNoLock(t *testing.T) {

@@ -171,8 +171,8 @@ func TestMistakesAreExplainedWithFlags(t *testing.T) {
 		"ls --database 99 --redis " + server.Addr():          "check --database",
 		"ls --redis " + guarded.Addr():                       "use --password-file",
 		"ls --redis redis://:wrong@" + guarded.Addr():        "check --username and --password-file",
-		"ls --redis redis://:watch@" + sentinel:              "is a sentinel; add --sentinel NAME. It knows these masters: " + sentinels.MasterName(),
-		"ls --sentinel x --redis redis://:watch@" + sentinel: "knows no master named",
+		"ls --redis redis://:watch@" + sentinel:              "is a sentinel; add --sentinel NAME. It reports these masters: " + sentinels.MasterName(),
+		"ls --sentinel x --redis redis://:watch@" + sentinel: "does not know a master named",
 		"ls --sentinel x --redis redis://:wrong@" + sentinel: "check the user and the password in --redis or --config",
 	} {
 		code, _, stderr := here(t, strings.Fields(line)...)

@@ -37,7 +37,7 @@ func Parse[Option ~func(*Options)](opts []Option, wait time.Duration) (Params, e
 		opt(&o)
 	}
 	if o.Lease > 0 && o.MaxHold > 0 {
-		o.Refuse(errors.New("WithMaxHold bounds the watchdog and WithLease has none; use one of them"))
+		o.Refuse(errors.New("WithMaxHold limits the watchdog, but WithLease disables it; use only one of them"))
 	}
 	for _, defaults := range slices.Backward(o.Defaults) {
 		o.Params = o.OrDefault(defaults)

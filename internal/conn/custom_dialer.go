@@ -11,7 +11,7 @@ import (
 // customDialer is the user's Config.Dialer.
 type customDialer func(ctx context.Context, network, address string) (net.Conn, error)
 
-var errNoConnection = errors.New("Config.Dialer has returned neither a connection nor an error")
+var errNoConnection = errors.New("Config.Dialer returned neither a connection nor an error")
 
 // dial calls f, and makes the result look like that of a net.Dialer: the connection supports
 // deadlines, and every error is or wraps a *net.OpError.

@@ -14,7 +14,7 @@ func TestACertificateForOtherHostsSaysForWhich(t *testing.T) {
 	const host = "redis.internal"
 	for advice, certificate := range map[string]x509.Certificate{
 		"is for other names (a.internal, b.internal); check the address": {DNSNames: []string{"a.internal", "b.internal"}},
-		`its common name ("redis.internal"); make one with the host`:     {Subject: pkix.Name{CommonName: host}},
+		`its common name ("redis.internal"); issue one with the host`:    {Subject: pkix.Name{CommonName: host}},
 	} {
 		err := Explain(&NotSentError{Address: host + ":6379", Err: x509.HostnameError{Certificate: &certificate, Host: host}})
 		require.ErrorContains(t, err, advice)
@@ -31,7 +31,7 @@ func TestOnlyAnAnswerIsCalledAnAnswer(t *testing.T) {
 	t.Parallel()
 	for cause, explanation := range map[error]string{
 		ErrSilent: "no answer in time; check", ErrNoAnswer: "no answer in time; check", ErrRetired: "the server has left",
-		ErrBroken: "the connection was closed without an answer", errInvalidRESP: "the answer is not that of a Redis server",
+		ErrBroken: "the connection was closed without an answer", errInvalidRESP: "the response is not from a Redis server",
 	} {
 		require.ErrorContains(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: "+explanation)
 	}

@@ -84,12 +84,12 @@ func (l *HandshakeLog) logReminderOrEnd() {
 	case l.closed:
 		return
 	case l.running == 0 && time.Since(l.last) >= calmPeriod:
-		l.log.Info("slow TLS handshakes have stopped", l.attrsLocked(l.last)...)
+		l.log.Info("TLS handshakes are no longer slow", l.attrsLocked(l.last)...)
 		l.review = nil
 		return
 	case time.Since(l.logged) >= reminderInterval:
 		l.logged = time.Now()
-		l.log.Warn("slow TLS handshakes go on", l.attrsLocked(l.logged)...)
+		l.log.Warn("TLS handshakes are still slow", l.attrsLocked(l.logged)...)
 	}
 	l.review.Reset(reviewInterval)
 }

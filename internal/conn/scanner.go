@@ -18,7 +18,7 @@ const (
 )
 
 var (
-	errInvalidRESP = errors.New("the server's reply breaks the Redis protocol")
+	errInvalidRESP = errors.New("the server's reply violates the Redis protocol")
 	errHugeReply   = errors.New("the server's reply is too large")
 )
 

@@ -98,5 +98,5 @@ func (e *Engine) nameOtherOwner(err error, l *Lock, o *ownerState) error {
 	if isLocal {
 		return fmt.Errorf("%w (another owner in this client had the lock)", err)
 	}
-	return fmt.Errorf("%w (another owner had the lock, or was waiting ahead)", err)
+	return fmt.Errorf("%w (another owner had the lock, or was ahead in the queue)", err)
 }

@@ -25,7 +25,7 @@ import (
 
 // errOvertaken means that a grant is overtaken. No caller sees this error, because the call tries
 // again.
-var errOvertaken = errors.New("another reply has contradicted the grant")
+var errOvertaken = errors.New("another reply contradicted the grant")
 
 // numberReplyLocked records that a reply has just granted the owner a lock, or shown its loss.
 func (e *Engine) numberReplyLocked(o *ownerState) { o.lastReply = e.requests.Add(1) }

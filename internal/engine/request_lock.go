@@ -12,7 +12,7 @@ import (
 // errRequestLockBusy reports that a call's context was done while another call of the same owner
 // still held the request lock.
 var errRequestLockBusy = fault.Marked(
-	errors.New("another call of the same owner is still waiting for the server's answer"), reqerr.ErrNoAnswer)
+	errors.New("another call by the same owner is still waiting for the server to respond"), reqerr.ErrNoAnswer)
 
 // lockClaim is a call's place in the queue for a request lock. Call awaitRelocking exactly once on
 // each claim.

@@ -47,7 +47,7 @@ func ReadClusterNodes(reply, asked string) ([]ClusterNode, error) {
 			continue
 		}
 		if len(fields) < 8 {
-			return nil, fmt.Errorf("CLUSTER NODES: the line %q has %d fields instead of 8 or more", clip.Text(line), len(fields))
+			return nil, fmt.Errorf("CLUSTER NODES: the line %q has %d fields; expected at least 8", clip.Text(line), len(fields))
 		}
 		flags := strings.Split(fields[2], ",")
 		if slices.Contains(flags, "handshake") {
@@ -69,7 +69,7 @@ func ReadClusterNodes(reply, asked string) ([]ClusterNode, error) {
 		n.Overdue = ping > 0 && now-ping > 1000
 		n.Epoch, err = strconv.ParseUint(fields[6], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("CLUSTER NODES: the epoch %q is no number", clip.Text(fields[6]))
+			return nil, fmt.Errorf("CLUSTER NODES: the epoch %q is not a number", clip.Text(fields[6]))
 		}
 		n.Slots, err = readSlots(fields[8:])
 		if err != nil {
@@ -80,7 +80,7 @@ func ReadClusterNodes(reply, asked string) ([]ClusterNode, error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return nil, errors.New("CLUSTER NODES: the reply names no server")
+		return nil, errors.New("CLUSTER NODES: the reply does not list any servers")
 	}
 	return nodes, nil
 }
@@ -136,7 +136,7 @@ func readSlots(fields []string) (SlotSet, error) {
 		a, errA := strconv.Atoi(first)
 		b, errB := strconv.Atoi(last)
 		if errA != nil || errB != nil || a < 0 || a > b || b >= config.Slots {
-			return nil, fmt.Errorf("CLUSTER NODES: %q is no range of slots", clip.Text(field))
+			return nil, fmt.Errorf("CLUSTER NODES: %q is not a slot range", clip.Text(field))
 		}
 		slots.fill(a, b)
 	}

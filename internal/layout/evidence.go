@@ -59,8 +59,8 @@ type Scan[T any] struct {
 // Why no layout is confirmed.
 var (
 	ErrUnconfirmed = errors.New("no known server confirms where the masters are")
-	errForeign     = errors.New("no known server confirms where the masters are, and those that answer are of another deployment")
-	errNoMasters   = errors.New("the servers name no master, or different ones; does CLUSTER INFO (or the sentinels) say that all is well?")
+	errForeign     = errors.New("no known server confirms where the masters are, and those that respond belong to another deployment")
+	errNoMasters   = errors.New("the servers report no master, or disagree about it; check the state reported by CLUSTER INFO or the sentinels")
 )
 
 // Next decides which layout follows the one in force; nil is none. The rules are in the package

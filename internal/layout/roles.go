@@ -40,7 +40,7 @@ type Mastership struct {
 }
 
 // ErrNoMasterThere says that no server can be taken for the master.
-var ErrNoMasterThere = errors.New("none of the servers that answer can be taken for the master: none says that it is one, or several do")
+var ErrNoMasterThere = errors.New("cannot identify the master among the servers that respond: either none or several of them claim to be the master")
 
 // Next decides which master follows the known one; nil is none. The rules are in the package
 // comment. An error says why the master that is returned is in doubt, or why there can't be a first
@@ -77,7 +77,7 @@ func (now *Mastership) doubt(known Role, r Scan[Role], timeout, forget time.Dura
 		return &Mastership{known, next.doubted}, nil
 	}
 	if known.Address == "" && silence < timeout {
-		return next, fmt.Errorf("the master %s does not answer", now.Master.Address)
+		return next, fmt.Errorf("the master %s is not responding", now.Master.Address)
 	}
 	if silence < forget {
 		best, followers = mostFollowed(slices.DeleteFunc(slices.Clone(r.Replies), func(s Role) bool {

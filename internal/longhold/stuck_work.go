@@ -43,7 +43,7 @@ func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
 		late.logged = true
 		resource, _ := seen.hold.Resource()
 		resource.Session.Events.WarnOfMany("more functions keep their locks after their contexts have ended",
-			"a function keeps its lock long after its context has ended; a dump of this process's goroutines shows where it hangs",
+			"a function keeps its lock long after its context has ended; a goroutine dump of this process will show where it is stuck",
 			"lock", clip.Text(resource.Name), "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
 			"code", seen.site.Code, "error", links.WorkErr(), "next", inspectCommand(resource))
 	}

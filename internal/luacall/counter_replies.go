@@ -82,7 +82,7 @@ func readPermitLease(m rueidis.RedisMessage) (time.Duration, error) {
 func readNumbers(m rueidis.RedisMessage) (numbers [6]int64, err error) {
 	list, err := m.ToArray()
 	if err == nil && (len(list) == 0 || len(list) > len(numbers)) {
-		err = fmt.Errorf("the server replied %d elements instead of 1 to %d", len(list), len(numbers))
+		err = fmt.Errorf("the server returned %d elements instead of 1 to %d", len(list), len(numbers))
 	}
 	for i := 0; err == nil && i < len(list); i++ {
 		numbers[i], err = list[i].AsInt64()

@@ -90,11 +90,11 @@ func RequestTimedOut(err error) bool {
 }
 
 // ChooseAnotherName is what to do about a name under which something else is stored.
-const ChooseAnotherName = "choose another name"
+const ChooseAnotherName = "choose a different name"
 
 // UseSameKind is what to do about a name under which there is a lock of another kind. The same kind
 // comes first, because another name would end the exclusion with that lock's users.
-const UseSameKind = "the name is in use by a lock of another kind; use the same kind to share that lock, or, for unrelated work, " +
+const UseSameKind = "the name is in use by a different kind of lock; use the same kind to share that lock, or, for unrelated work, " +
 	ChooseAnotherName
 
 // Describe gives the error of a request the sentinel that callers test for, and says what to do.
@@ -112,12 +112,12 @@ func Describe(err error) error {
 		}
 		return fmt.Errorf("%w: %w; "+UseSameKind, fault.ErrWrongType, err)
 	case reply.WrongType:
-		return fmt.Errorf("%w: the key exists and holds something else, see TYPE: %w; "+ChooseAnotherName,
+		return fmt.Errorf("%w: the key exists and holds other data (check it with TYPE): %w; "+ChooseAnotherName,
 			fault.ErrWrongType, fault.Reworded(r.WrongTypeWords(), err))
 	case reply.GroupReentry:
 		return fmt.Errorf("%w: %w", fault.ErrReentry, err) // package grouped says which value
 	case reply.CrossSlot:
-		return fmt.Errorf("%w: its keys lie in different slots of the cluster: %w", fault.ErrBadName, err)
+		return fmt.Errorf("%w: its keys are in different cluster slots: %w", fault.ErrBadName, err)
 	}
 	var refused *pubsub.RefusedError
 	var request *requestError
@@ -131,14 +131,14 @@ func Describe(err error) error {
 	}
 	switch reply.Of(err).Kind {
 	case reply.Forbidden:
-		return &unavailable{fmt.Errorf("the server's ACL refuses it; "+
-			"grant the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
-			"or for a tenant the narrower rule there: %w", request.err)}
+		return &unavailable{fmt.Errorf("the server's ACL denied the request; "+
+			"grant access to the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
+			"or use the narrower rule there for a tenant: %w", request.err)}
 	case reply.UnknownCommand:
 		return &unavailable{fmt.Errorf("the server lacks a command that locks need; "+
 			"compare its rename-command lines with the commands in docs/operations.md: %w", request.err)}
 	case reply.ReadOnly:
-		return &unavailable{fmt.Errorf("the server is a replica; if it stays one, use the address of its master: %w", request.err)}
+		return &unavailable{fmt.Errorf("the server is a replica; if it remains a replica, use its master's address: %w", request.err)}
 	default:
 		return &unavailable{request.err}
 	}
@@ -152,8 +152,8 @@ func NameStringLocks(err error) error {
 	}
 	switch r := reply.Of(err); {
 	case r.StringLock():
-		return fmt.Errorf("%w (such a string can be a lock of ShedLock or Spring Integration, which is another protocol and "+
-			"can't be shared; for one of redsync or redislock see Config.WaitForStringLocks)", err)
+		return fmt.Errorf("%w (this string may be a ShedLock or Spring Integration lock, which uses a different protocol and "+
+			"cannot be shared; for a redsync or redislock lock, see Config.WaitForStringLocks)", err)
 	case r.Kind == reply.WrongType: // only the plain lock's script looks for a string with a TTL
 		return fmt.Errorf("%w (if the key is another library's lock, see Config.WaitForStringLocks)", err)
 	default:
@@ -201,16 +201,16 @@ func EndedBecauseOf(end, outage error) error {
 	case errors.Is(end, fault.ErrNotAcquired) && errors.Is(outage, fault.ErrWaitExpired):
 		return Describe(outage)
 	case errors.Is(end, fault.ErrNotAcquired):
-		return fault.Marked(fmt.Errorf("the wait is over: %w", Describe(outage)), fault.ErrWaitExpired)
+		return fault.Marked(fmt.Errorf("the wait ended: %w", Describe(outage)), fault.ErrWaitExpired)
 	default:
-		return fmt.Errorf("%w (before that: %w)", end, Describe(outage))
+		return fmt.Errorf("%w (previous error: %w)", end, Describe(outage))
 	}
 }
 
 // ErrLate says that the answer came when the trust in what it grants was already over.
-var ErrLate error = &unavailable{errors.New("the server's answer took longer than the lease can be trusted; use a longer lease")}
+var ErrLate error = &unavailable{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
 
 // Unconfirmed is the error of a release that may not have reached the server, because of err.
 func Unconfirmed(err error) error {
-	return fmt.Errorf("the server has not confirmed the release; it is tried again in the background: %w", Describe(err))
+	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", Describe(err))
 }

@@ -16,7 +16,7 @@ func (s *Session) ExplainGone(loss error) error {
 		return time.Since(n.Server.LastFlush()) < flushCheckInterval+s.Config.Timeout
 	}
 	if slices.ContainsFunc(s.Servers.Masters(), flushedLately) {
-		loss = fmt.Errorf("%w; it may have been flushed: somebody has just run FLUSHDB or FLUSHALL", loss)
+		loss = fmt.Errorf("%w; it may have been flushed: someone just ran FLUSHDB or FLUSHALL", loss)
 	}
 	if _, policy := s.evictions.list(); policy != "" {
 		loss = fmt.Errorf("%w; it may have been evicted: maxmemory-policy is %s", loss, policy)

@@ -12,8 +12,8 @@ import (
 const refusedMessagesEvery = 10 * time.Minute
 
 // withoutMessages is what the log says of a user without channels.
-const withoutMessages = "so this user's waiters poll, other users' waiters in Go wake seconds late, " +
-	"waiters in Java get no message, and calls can't wait for a fair lock"
+const withoutMessages = "so this user's waiters poll, other users' Go waiters wake up seconds late, " +
+	"Java waiters are not notified, and calls cannot wait for a fair lock"
 
 // NoteRefusedMessage records that the server has refused to publish a message about a key, and
 // returns the ACL rule that allows such messages. The log names that rule now and then, because

@@ -104,7 +104,7 @@ func (a *Outages) RecordOverdue(key, what string, overdue int, err error) {
 func (a *Outages) warnUnrenewedLocked(o *outage, what string, failed int) {
 	if !slices.Contains(o.unrenewed, what) {
 		o.unrenewed = append(o.unrenewed, what)
-		a.session.Log.Warn(what+" could not be renewed; the client keeps trying until their leases end",
+		a.session.Log.Warn(what+" could not be renewed; retrying until their leases expire",
 			what, failed, "error", o.err)
 	}
 }

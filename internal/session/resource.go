@@ -34,7 +34,7 @@ type Naming struct {
 func NewResource(s *Session, name string, naming Naming) Resource {
 	r := Resource{Session: s, Name: name, warns: naming.Warn}
 	if s == nil {
-		r.invalid = fmt.Errorf("%w: it was made without a client; pass what redlatch.Open returned", fault.ErrClosed)
+		r.invalid = fmt.Errorf("%w: it was created without a client; pass the client returned by redlatch.Open", fault.ErrClosed)
 		return r
 	}
 	key, err := s.Config.MapName(name)
@@ -98,7 +98,7 @@ func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
 	}
 	if r.warns {
 		s.unsafeNameWarning.Do(func() {
-			s.Log.Warn("a lock's name works on this server, and would not on a cluster; other such names are not logged",
+			s.Log.Warn("a lock's name works on this server but would not work on a cluster; other such names are not logged",
 				"error", r.invalid)
 		})
 	}

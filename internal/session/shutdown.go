@@ -79,7 +79,7 @@ func (s *Session) masterIsGoneLocked() bool {
 
 // abandoned returns the error of an incomplete drain, which wraps cause and states the counts.
 func (c Counts) abandoned(cause error) error {
-	return fmt.Errorf("closed with %d holds and %d requests in doubt left, which expire by themselves unless Run has released them: %w", c.Holds, c.InDoubt, cause)
+	return fmt.Errorf("closed with %d holds and %d requests in doubt remaining; they will expire on their own unless Run has released them: %w", c.Holds, c.InDoubt, cause)
 }
 
 // withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come

@@ -73,4 +73,4 @@ func verifierOf(t *tls.Config) *verifier {
 // leads verifierOf from a callback to the callback's receiver.
 type noCertificateError struct{ by *verifier }
 
-func (*noCertificateError) Error() string { return "tls: the server has sent no certificate" }
+func (*noCertificateError) Error() string { return "tls: the server did not send a certificate" }

@@ -57,7 +57,7 @@ func (t *Topology) noteAliveKeyDenied(key string) {
 	if !t.aliveDenied.CompareAndSwap(false, true) {
 		return
 	}
-	t.log.Warn("the user's ACL forbids a key of the fair lock, so waiters can lose their place, and Redisson 4.9 gets no fair lock; "+
+	t.log.Warn("the user's ACL forbids a key of the fair lock, so waiters can lose their place and Redisson 4.9 cannot acquire fair locks; "+
 		"add ~"+config.AlivePrefix+":* to the rule, or ~"+config.AlivePrefix+":{app:* for a tenant with the prefix app:", "key", key)
 	t.routingMu.Lock() // see Close
 	defer t.routingMu.Unlock()

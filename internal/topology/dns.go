@@ -94,7 +94,7 @@ func (m *addressMonitor) watchName() {
 			if err == nil {
 				watch = nameWatch{known: hosts}
 			} else if !warned && n.isMaster() && t.life.Err() == nil {
-				t.log.Warn("a server's name leads elsewhere now, where none answers as its successor; the old server stays in use",
+				t.log.Warn("a hostname resolves to a new address, but no replacement responds there; still using the old server",
 					"server", n.address, "error", err)
 			}
 			warned = err != nil

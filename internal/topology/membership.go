@@ -73,7 +73,7 @@ func (t *Topology) membershipOf(n *Node) *membership {
 // Peers returns the servers that should be the node's replicas. The caller must not change them.
 func (n *Node) Peers() []layout.Peer { return n.topology.membershipOf(n).Peers }
 
-var errForeignVoter = errors.New("the server is of another deployment")
+var errForeignVoter = errors.New("the server belongs to another deployment")
 
 // fetchBallot queries a sentinel or a cluster master for its view, on behalf of the
 // [replication.Poller]. It returns errForeignVoter if the server belongs to another deployment.

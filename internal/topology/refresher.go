@@ -144,9 +144,9 @@ func (r *refresher) run() {
 func (r *refresher) logChange(lastErr, err error) {
 	switch {
 	case err != nil && lastErr == nil:
-		r.topology.log.Warn("cannot find out where the masters are; asked again and again", "error", err)
+		r.topology.log.Warn("cannot locate the masters; retrying", "error", err)
 	case err == nil && lastErr != nil:
-		r.topology.log.Info("found out again where the masters are")
+		r.topology.log.Info("located the masters again")
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 
 // errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
 var errOrphan = reqerr.OfRequest(fault.Marked(
-	errors.New("an earlier call of this client may still have it, and its release is not confirmed yet"), reqerr.ErrNoAnswer))
+	errors.New("an earlier call from this client may still hold it, and its release is not confirmed yet"), reqerr.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
 // not wait for grants that were orphaned after its latest attempt.

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	behindAnyOwner   = "(another owner had the lock, or was waiting ahead)"
+	behindAnyOwner   = "(another owner had the lock, or was ahead in the queue)"
 	behindLocalOwner = "(another owner in this client had the lock)"
 )
 
@@ -113,10 +113,10 @@ func TestEndedWaitForPermitsOrALatchSaysWhy(t *testing.T) {
 		_, err := countdown.New(s.other, "ready").TrySetCount(s.Context(), 1)
 		require.NoError(s, err)
 		for words, wait := range map[string]func(context.Context, ...redlatch.AcquireOption) error{
-			"(too few permits were free, or other calls were waiting ahead)": func(ctx context.Context, _ ...redlatch.AcquireOption) error {
+			"(too few permits were free, or other calls were ahead in the queue)": func(ctx context.Context, _ ...redlatch.AcquireOption) error {
 				return redlatch.Run(ctx, queueingKinds["permit"](s.client), noWork)
 			},
-			"somebody must call TrySetPermits": func(ctx context.Context, _ ...redlatch.AcquireOption) error {
+			"call TrySetPermits": func(ctx context.Context, _ ...redlatch.AcquireOption) error {
 				return semaphore.New(s.client, "never set").Acquire(ctx, 1)
 			},
 			"(the latch was not open yet)": func(ctx context.Context, _ ...redlatch.AcquireOption) error {

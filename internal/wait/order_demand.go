@@ -152,7 +152,7 @@ func (d *demand) timeForWork() time.Duration {
 // countLossLocked records a call that has run out of time at a lock that changes hands.
 func (all *demands) countLossLocked(d *demand) {
 	if hot := d.countLoss(all.session.Now()); hot {
-		all.logLocked(d.lock.Name, "its calls run out of time")
+		all.logLocked(d.lock.Name, "calls to it are timing out")
 	}
 }
 
@@ -166,5 +166,5 @@ func (all *demands) logLocked(key, effect string, attrs ...any) {
 		return
 	}
 	all.logged[key] = true
-	all.session.Log.Warn("a lock is wanted more often than it can serve; "+effect, append([]any{"lock", clip.Text(key)}, attrs...)...)
+	all.session.Log.Warn("a lock is overloaded; "+effect, append([]any{"lock", clip.Text(key)}, attrs...)...)
 }

@@ -30,7 +30,7 @@ import (
 
 const (
 	handlerWork = 50 * msec // so a lock serves up to 20 calls a second
-	hotWarning  = "a lock is wanted more often than it can serve"
+	hotWarning  = "a lock is overloaded"
 )
 
 // handler is a call that begins at that time, and whose caller hangs up after stay.

@@ -24,6 +24,6 @@ func (s *Section) warnOfHangUpsLocked(c *crowd) {
 		*w = hangUpWarning{holds: w.holds + 1, countedAt: s.demands.session.Now()}
 	}
 	if w.holds >= manyLost {
-		s.demands.logLocked(s.lock.Name, "its callers hang up, so give the calls a WithWait well below the callers' timeout")
+		s.demands.logLocked(s.lock.Name, "its callers are giving up, so set WithWait well below the callers' timeout")
 	}
 }

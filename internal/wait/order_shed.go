@@ -14,7 +14,7 @@ import (
 // too little time left to finish is shed: it leaves the wait queue, and returns at its deadline.
 
 // errShed makes Wait return for a call that was shed. Users never see it: AwaitEnd replaces it.
-var errShed = errors.New("too little time is left for the work")
+var errShed = errors.New("not enough time is left to finish the work")
 
 // timing is the part of a Section that measures a call against its deadline.
 type timing struct {
@@ -125,7 +125,7 @@ func (s *Section) recordLengthLocked(end time.Time) (tooLate bool) {
 	cutOff := s.wasCutOff(end)
 	if s.demands.mayShed() && d.sheds && d.cutOff && d.lost > 0 && !cutOff && !d.stall.lasts(s.demands.session.Now()) {
 		// Early in an episode, the estimate is still too low.
-		s.demands.logLocked(s.lock.Name, "waiters that can't finish in time leave its queue",
+		s.demands.logLocked(s.lock.Name, "waiters that cannot finish in time are leaving its queue",
 			"hold", max(d.holdTime, length).Round(time.Microsecond))
 	}
 	d.countHold(length, cutOff)

@@ -353,7 +353,7 @@ func TestGroupWithoutValuesIsRefused(t *testing.T) {
 	for _, opts := range [][]redlatch.AcquireOption{nil, {redlatch.WithWait(0)}} {
 		h, err := none.Lock(t.Context(), opts...)
 		require.Nil(t, h)
-		require.ErrorContains(t, err, "without values")
+		require.ErrorContains(t, err, "needs at least one value")
 		require.ErrorContains(t, err, `"accounts"`)
 	}
 	locked, err := none.IsLocked(t.Context())

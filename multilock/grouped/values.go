@@ -13,8 +13,8 @@ import (
 // acquisition, renewal and release, and the server answers nobody else meanwhile.
 const MaxValues = 50_000
 
-var errTooManyValues = fmt.Errorf("the group has more than %d values, whose scripts would block the server for all its clients; "+
-	"lock them in several parts, or take one lock for all", MaxValues)
+var errTooManyValues = fmt.Errorf("the group has more than %d values, so its scripts would block the server for all clients; "+
+	"lock the values in batches, or use one lock for all of them", MaxValues)
 
 // valueSet has each value of a group as text, by its field.
 type valueSet map[string]string
@@ -67,7 +67,7 @@ func warnOfOtherCodec(client *redlatch.Client, name string) {
 		return
 	}
 	if c, _ := codec.Parse(class); c != codec.String {
-		e.WarnOnce("grouped.New encodes values as StringCodec, and the Redisson configuration has another codec, "+
+		e.WarnOnce("grouped.New encodes values as StringCodec, but the Redisson configuration uses a different codec, "+
 			"so Go and Java do not exclude each other; use grouped.NewWithCodec", "name", name, "codec", class)
 	}
 }

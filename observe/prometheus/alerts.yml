@@ -24,10 +24,10 @@ groups:
               == last_over_time(redlatch_holds_ended_total{result="lost"}[10m] offset 5m)
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has lost a {{ $labels.kind }} lock while it was at work"
+          summary: "{{ $labels.instance }} lost a {{ $labels.kind }} lock while using it"
           description: >-
-            Two holders may have been at work at the same time. The log has a line "a lock was lost" with the
-            name of the lock, its owner and the cause.
+            Two holders may have been working at the same time. The log line "a lock was lost" gives the
+            lock's name, its owner and the cause.
 
       - alert: RedlatchTicketSpent
         expr: >-
@@ -37,9 +37,9 @@ groups:
               == last_over_time(redlatch_acquisitions_total{result="spent"}[10m] offset 5m)
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has got tickets of {{ $labels.kind }} locks that hold nothing any more"
+          summary: "{{ $labels.instance }} received spent tickets for {{ $labels.kind }} locks"
           description: >-
-            A ticket has waited for longer than its lease, so others may have got the lock. Give Detach a longer
+            A ticket waited longer than its lease, so others may have acquired the lock. Give Detach a longer
             lease, or run more workers. A queue that delivers a message twice also causes this.
 
       - alert: RedlatchHeldLong
@@ -50,8 +50,8 @@ groups:
               == last_over_time(redlatch_events_total{event="held long"}[10m] offset 10m)
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} holds a lock for longer than its LongHold"
-          description: The log has a line "a lock is held for long" with the name, the owner and the code.
+          summary: "{{ $labels.instance }} has held a lock for longer than its LongHold"
+          description: The log line "a lock has been held for a long time" gives the lock's name, its owner and the code that took it.
 
       # Over 5 % of the calls time out, or all calls of a process that rarely calls.
       - alert: RedlatchServerSlow
@@ -63,11 +63,11 @@ groups:
         for: 3m
         labels: {severity: critical, symptom: timeouts}
         annotations:
-          summary: "Calls of {{ $labels.instance }} time out, because Redis is overloaded or slow"
+          summary: "Calls from {{ $labels.instance }} are timing out because Redis is overloaded or slow"
           description: >-
-            Redis answers, but not in time. "redlatch doctor" shows whether the server is busy or the route is slow.
+            Redis is responding, but not in time. "redlatch doctor" shows whether the server is busy or the network is slow.
             Add masters or take fewer locks, and check LoadShedding: see docs/operations.md#overload.
-            If doctor finds nothing, check whether the service itself lacks processor time.
+            If doctor finds nothing, check whether the service itself is short of CPU.
 
       # Calls without a deadline never time out, so the rule above can't see them. The last line
       # leaves out a server that answers no call at all, which is an outage.
@@ -80,7 +80,7 @@ groups:
         for: 3m
         labels: {severity: critical, symptom: throttling}
         annotations:
-          summary: "{{ $labels.instance }} throttles most calls, and calls take over 1 s on average"
+          summary: "{{ $labels.instance }} is throttling most calls, and calls take over 1 s on average"
           description: "Add masters or take fewer locks, and check LoadShedding: see docs/operations.md#overload."
 
       - alert: RedlatchServerSlow
@@ -90,23 +90,23 @@ groups:
         for: 3m
         labels: {severity: critical, symptom: latency}
         annotations:
-          summary: "Redis takes over 0.5 s on average to answer {{ $labels.instance }}"
-          description: Run "redlatch doctor", which shows whether the server is busy or the route is slow.
+          summary: "Redis takes over 0.5 s on average to respond to {{ $labels.instance }}"
+          description: Run "redlatch doctor", which shows whether the server is busy or the network is slow.
 
       - alert: RedlatchDisconnected
         expr: redlatch_connected == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't reach a Redis master"
-          description: The log has a line "an outage goes on" with the server and the cause.
+          summary: "{{ $labels.instance }} cannot reach a Redis master"
+          description: The log line "an outage goes on" gives the server and the cause.
 
       - alert: RedlatchReplicasUnchecked
         expr: redlatch_unchecked_masters > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't check the replicas of a Redis master, so a failover can lose locks"
+          summary: "{{ $labels.instance }} cannot check the replicas of a Redis master, so a failover can lose locks"
           description: Run "redlatch doctor" as the service's Redis user. It names the cause and the remedy.
 
       # A client notices the replica's return with its next lock at that master, so the alert of an
@@ -117,7 +117,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} gets locks from a Redis master without a replica, so losing that master loses locks"
+          summary: "{{ $labels.instance }} is acquiring locks from a Redis master without a replica, so losing that master loses locks"
           description: Repair the replica, or add one. The log line "locks are granted without a replica" names the master.
 
       - alert: RedlatchServerEvicts
@@ -125,7 +125,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A Redis master of {{ $labels.instance }} deletes held locks when its memory is full"
-          description: Set maxmemory-policy to noeviction. Until then a lock can get two owners, and new clients refuse the server.
+          description: Set maxmemory-policy to noeviction. Until then, a lock can have two owners, and new clients will reject the server.
 
       # Calls keep failing for longer than a failover takes, or a call has failed and no later call
       # has got an answer.
@@ -138,8 +138,8 @@ groups:
         for: 3m
         labels: {severity: critical, symptom: outage}
         annotations:
-          summary: "{{ $labels.instance }} gets no locks, because Redis does not answer or refuses"
-          description: Run "redlatch doctor". The error of the calls says what the server or the network said.
+          summary: "{{ $labels.instance }} cannot acquire locks because Redis is not responding or is refusing requests"
+          description: Run "redlatch doctor". The errors that the calls return include the server or network error.
 
       # A server that keeps crashing can be back each time before the rule above fires.
       - alert: RedlatchUnavailable
@@ -149,8 +149,8 @@ groups:
         for: 10m
         labels: {severity: critical, symptom: error rate}
         annotations:
-          summary: "Outages of Redis keep failing over 5 % of the calls of {{ $labels.instance }}"
-          description: The log has a line "an outage has begun" for each outage, with the server and the cause.
+          summary: "Redis outages keep causing failures in over 5% of the calls from {{ $labels.instance }}"
+          description: For each outage, the log line "an outage has begun" gives the server and the cause.
 
       # Renewals that fail during a failover leave the range before the alert fires.
       - alert: RedlatchRenewalsFail
@@ -170,8 +170,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't find out what became of a request"
-          description: A server does not answer. Its locks stay taken until their leases end.
+          summary: "{{ $labels.instance }} cannot determine the outcome of a request"
+          description: A server is not responding. Its locks remain held until their leases expire.
 
       # Over 5 % of the calls get their turn too late: for the lock, or for the work under the lock.
       # The calls must reach a deadline or WithWait. If callers hang up first, at most the log warns.
@@ -184,10 +184,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} wants a lock more often than the lock can serve"
+          summary: "{{ $labels.job }} requests a lock faster than the lock can be granted"
           description: >-
-            The log has a line "a lock is wanted more often than it can serve" with its name, once an hour.
-            Shorten the work under the lock, or split its name: see docs/busy-locks.md.
+            The log line "a lock is overloaded" names the lock once an hour.
+            Shorten the work under the lock, or split it into several locks: see docs/busy-locks.md.
 
       # Over 5 % of the calls time out without seeing a release, or no call succeeds at all. A bare
       # semaphore and a countdown latch have no holder that could be stuck. A process that finds a
@@ -204,8 +204,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }} keeps waiting for a {{ $labels.kind }} lock without getting it"
           description: >-
-            A lock is probably stuck. "redlatch top" shows which, and "redlatch inspect" who holds it.
-            Calls that are meant to lose, such as duplicates, don't count if they use WithWait(0).
+            A lock is probably stuck. "redlatch top" shows which one, and "redlatch inspect" shows who holds it.
+            Calls that are expected to fail, such as duplicates, don't count if they use WithWait(0).
 
       # The rule counts the long waits, because a quantile hides one stuck lock among many calls.
       - alert: RedlatchLongWaits
@@ -215,8 +215,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} waits for {{ $labels.kind }} locks for more than 10 s"
-          description: A lock is stuck, work under it takes long, or too many want it. "redlatch top" shows which.
+          summary: "{{ $labels.job }} is waiting for {{ $labels.kind }} locks for more than 10 s"
+          description: A lock is stuck, the work under it is slow, or too many callers want it. "redlatch top" shows which.
 
       # A wait that never ends is in no histogram. It shows as more waiters than the finished calls
       # explain, or as a subscription that stays while no new wait begins.
@@ -231,5 +231,5 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has waited for 10 minutes without a release"
           description: >-
-            A lock is probably stuck. "redlatch top" shows which, and "redlatch inspect" who holds it.
+            A lock is probably stuck. "redlatch top" shows which one, and "redlatch inspect" shows who holds it.
             For calls that wait on purpose, such as a leader's standby, see docs/monitoring.md#alerts.

@@ -14,10 +14,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: shop, instance: a, kind: plain, result: lost}
             exp_annotations:
-              summary: a has lost a plain lock while it was at work
+              summary: a lost a plain lock while using it
               description: >-
-                Two holders may have been at work at the same time. The log has a line "a lock was lost" with the
-                name of the lock, its owner and the cause.
+                Two holders may have been working at the same time. The log line "a lock was lost" gives the
+                lock's name, its owner and the cause.
 
   - interval: 1m
     name: a service that runs well raises none

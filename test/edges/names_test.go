@@ -184,6 +184,6 @@ func TestStuckValueIsLoggedBesideAValueThatChangesHands(t *testing.T) {
 			fixture.Release(t, busy)
 			fixture.Release(t, waiter.Succeeds())
 		}
-		require.Regexp(t, "one owner has held for long.*"+stuck.Owner().String(), log.String())
+		require.Regexp(t, "one owner has held for a long time.*"+stuck.Owner().String(), log.String())
 	})
 }

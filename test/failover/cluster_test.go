@@ -151,5 +151,5 @@ func TestNameThatNoClusterCouldTakeIsLoggedOnce(t *testing.T) {
 	fixture.Until(t, func() bool { return logs.Count("level=WARN") > 0 }, "nothing is logged")
 	require.NoError(t, client.Close()) // writes the rest of the log
 	require.Equal(t, 1, logs.Count("level=WARN"))
-	require.Equal(t, 1, logs.Count("would not on a cluster"))
+	require.Equal(t, 1, logs.Count("would not work on a cluster"))
 }

@@ -68,7 +68,7 @@ func TestHolderLearnsThatAFailoverLostItsLock(t *testing.T) {
 		newMaster := d.AwaitNewMaster(d, dead)
 		newMaster.Do(d, "DEL", fixture.LockName) // should it have come to know of the lock
 		second := d.Take(d.OtherLock())
-		d.RequireLost(hold, "the server has no such holder any more")
+		d.RequireLost(hold, "the server has no such holder")
 		require.ErrorIs(d, hold.Unlock(context.Background()), redlatch.ErrLost)
 		require.NoError(d, second.Err())
 		d.Release(second)

@@ -66,7 +66,7 @@ func TestSteps_OpenRefusesAMasterThatEvicts(t *testing.T) {
 
 // Behind a load balancer or a service mesh, the port stays open while the server is away.
 func TestSteps_EachRestartEndsTheHoldsAndPausesTheGrants(t *testing.T) {
-	const paused = "the server has restarted, and grants nothing"
+	const paused = "the server has restarted, and will not grant locks"
 	eachStep(t, everyPlace, []string{"HELLO", "INFO", "PING", "EVALSHA"}, func(s *stepped) {
 		for i, closesPort := range []bool{false, true} {
 			hold := s.Take(s.Lock(), redlatch.WithLease(time.Hour))

@@ -17,8 +17,8 @@ import (
 
 const (
 	handshakesAreSlow     = "TLS handshakes are slow"
-	slowHandshakesGoOn    = "slow TLS handshakes go on"
-	slowHandshakesStopped = "slow TLS handshakes have stopped"
+	slowHandshakesGoOn    = "TLS handshakes are still slow"
+	slowHandshakesStopped = "TLS handshakes are no longer slow"
 	silentHandshake       = "no answer in time to the TLS handshake"
 )
 

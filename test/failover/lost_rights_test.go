@@ -139,7 +139,7 @@ func TestReplicatedNeedsINFOButNotWAITToFollowAFailover(t *testing.T) {
 		follow(p.T, p.Server, p.replica)
 		if command == "INFO" {
 			require.ErrorIs(p, p.section(p.Lock()), redlatch.ErrUnavailable)
-			require.Regexp(p, "cannot find out where the masters are.*'info'", p.logs.String())
+			require.Regexp(p, "cannot locate the masters.*'info'", p.logs.String())
 			p.allow()
 		}
 		time.Sleep(time.Second)
@@ -232,7 +232,7 @@ func TestTimeWithoutAnyRightIsNoRefusal(t *testing.T) {
 					err := p.section(p.Lock())
 					require.ErrorIs(t, err, redlatch.ErrUnavailable)
 					require.ErrorContains(t, err, "scripts fail too")
-					require.NotContains(t, err.Error(), "connection has ended")
+					require.NotContains(t, err.Error(), "connection was lost")
 					require.Empty(t, p.Client.Unchecked())
 					time.Sleep(time.Second)
 				}
@@ -306,7 +306,7 @@ func TestLogAdvisesARightOnlyIfTheACLRefuses(t *testing.T) {
 			require.True(t, p.waitsForReplica())
 			p.refuseAll("WAIT", c.refusal)
 			p.Release(p.Take(p.Lock()))
-			fixture.Until(t, func() bool { return p.logs.Count("refuses WAIT, which asks") > 0 }, "nothing is logged")
+			fixture.Until(t, func() bool { return p.logs.Count("refuses WAIT, which is used") > 0 }, "nothing is logged")
 			require.Equal(t, 1, p.logs.Count(c.advice), p.logs.String())
 			require.Zero(t, p.logs.Count(c.wrong), p.logs.String())
 		})

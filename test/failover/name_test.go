@@ -334,7 +334,7 @@ func TestNameThatLeadsNowhereElseIsLeftAlone(t *testing.T) {
 			now := r.Server.Clients(t, "normal")
 			require.NotEmpty(t, now) // a synchronous connection can have come later
 			require.Equal(t, connection[0].ID, now[0].ID)
-			require.Zero(t, logs.Count("name leads elsewhere"))
+			require.Zero(t, logs.Count("hostname resolves to a new address"))
 			r.RequireNothingLeft()
 		})
 	}
@@ -352,7 +352,7 @@ func TestNameThatLeadsToNoServerIsNotFollowed(t *testing.T) {
 	looksUp(r, m, 2)
 	m.to.Down()
 	m.move()
-	const warning = "where none answers"
+	const warning = "no replacement responds"
 	r.Until(func() bool { return logs.Count(warning) > 0 }, "nobody is told")
 	looksUp(r, m, 10)
 	r.Release(hold)

@@ -363,7 +363,7 @@ func TestOneAddress_ProxyWithoutASteadyIdentityIsOneServer(t *testing.T) {
 		f.open(logs.Option())
 		f.isWoken()
 		f.requireNoNewConnections()
-		require.Zero(f, logs.Count("another server"))
+		require.Zero(f, logs.Count("a different server"))
 		f.front.Cut()
 		f.isWoken()
 		f.requireNoNewConnections()

@@ -95,7 +95,7 @@ func TestLastingRefusalShowsUntilItEnds(t *testing.T) {
 			time.Sleep(11 * time.Second)
 			require.Empty(p, p.Client.Unchecked())
 			require.True(p, p.waitsForReplica())
-			require.Equal(p, round, p.logs.Count("which asks for its replicas"))
+			require.Equal(p, round, p.logs.Count("which is used to check its replicas"))
 			require.Equal(p, round, p.logs.Count("the server allows "+command[:4]+" again"))
 		}
 		p.Release(hold)

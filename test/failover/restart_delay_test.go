@@ -36,7 +36,7 @@ func requireTooYoung(t *testing.T, err error) {
 	require.ErrorIs(t, err, redlatch.ErrUnavailable)
 	require.NotErrorIs(t, err, redlatch.ErrNotAcquired)
 	require.NotErrorIs(t, err, redlatch.ErrRefused)
-	require.Regexp(t, `RestartDelay lets it grant nothing for another [1-9]`, err.Error())
+	require.Regexp(t, `RestartDelay prevents it from granting locks for another [1-9]`, err.Error())
 }
 
 // requireWaitsOut queues a call that waits the delay out between two calls with short limits.
@@ -184,12 +184,12 @@ func TestRestartDelay_OpenNeedsTheAge(t *testing.T) {
 	behindOneAddress(t, allModes, 0, func(f *fronted) {
 		f.answerINFO(onlyINFOReplication)
 		_, err := redlatch.Open(context.Background(), config.Config{Servers: f.describe(f.front.URL()), RestartDelay: time.Second})
-		require.ErrorContains(f, err, "RestartDelay needs the server's age")
+		require.ErrorContains(f, err, "RestartDelay needs the server's uptime")
 		require.ErrorContains(f, err, "allow INFO server")
 
 		f.answerINFO(func([]string) redistest.Action { return redistest.AnswerText("uptime_in_seconds:9\r\nrole:master\r\n") }) // as Kvrocks
 		_, err = redlatch.Open(context.Background(), config.Config{Servers: f.describe(f.front.URL()), RestartDelay: time.Second})
-		require.ErrorContains(f, err, "leave RestartDelay out")
+		require.ErrorContains(f, err, "do not set RestartDelay")
 		require.NotContains(f, err.Error(), "allow")
 	})
 }

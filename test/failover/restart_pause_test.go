@@ -77,11 +77,11 @@ func TestRestart_FailsSingleAttemptsBrieflyAndNamesNoSetting(t *testing.T) {
 			_, err := l.TryLock(f.Context())
 			require.ErrorIs(f, err, redlatch.ErrUnavailable)
 			require.NotErrorIs(f, err, redlatch.ErrRefused)
-			require.Regexp(f, `has restarted, and grants nothing for another 1\.\d+s.*try again`, err.Error())
+			require.Regexp(f, `has restarted, and will not grant locks for another 1\.\d+s.*try again`, err.Error())
 			require.NotContains(f, err.Error()+logs.String(), "RestartDelay")
 		}
 		f.locksWithin(2 * time.Second)
-		require.Equal(f, 1, logs.Count("grants nothing"))
+		require.Equal(f, 1, logs.Count("will not grant locks"))
 	})
 }
 

@@ -75,8 +75,8 @@ func refusing(command string) func([]string) redistest.Action {
 func TestSilentMasterIsCheckedAfterOpen(t *testing.T) {
 	t.Parallel()
 	for warning, answer := range map[string]func([]string) redistest.Action{
-		"locks need EVAL and EVALSHA): NOPERM": refusing("EVALSHA"),
-		"ACL refuses the messages":             refusing("PUBLISH"),
+		"locks require EVAL and EVALSHA): NOPERM": refusing("EVALSHA"),
+		"ACL does not allow lock messages":        refusing("PUBLISH"),
 		"deletes held locks": func(cmd []string) redistest.Action {
 			if redistest.Sends("INFO", "memory")(cmd) {
 				return redistest.AnswerText("maxmemory:1\r\nmaxmemory_policy:allkeys-lru\r\n")

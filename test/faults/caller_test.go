@@ -100,7 +100,7 @@ func TestDoReturnsOneCommandTimeoutAfterItsFunctionAtTheLatest(t *testing.T) {
 			took := time.Since(ended)
 			r.Server.Cont(t)
 			require.ErrorIs(t, err, redlatch.ErrUnavailable, kind)
-			require.ErrorContains(t, err, "not confirmed the release", kind)
+			require.ErrorContains(t, err, "not confirm the release", kind)
 			require.Less(t, took, timeout+fixture.Span(200*time.Millisecond), kind)
 			r.Release(r.Take(lock(r.Other, kind)))
 			r.Until(func() bool { _, err := r.Lock().IsLocked(context.Background()); return err == nil }, "it does not work again")

@@ -40,8 +40,8 @@ func TestEveryCallSaysThatDataIsNoLock(t *testing.T) {
 				_, forced := lock.ForceUnlock(ctx)
 				for i, err := range []error{tried, asked, read, forced} {
 					require.ErrorIs(t, err, redlatch.ErrWrongType, "call %d of %s on %q", i, name, fields)
-					require.ErrorContains(t, err, "choose another name", "call %d of %s on %q", i, name, fields)
-					require.NotContains(t, err.Error(), "another kind", "call %d of %s on %q", i, name, fields)
+					require.ErrorContains(t, err, "choose a different name", "call %d of %s on %q", i, name, fields)
+					require.NotContains(t, err.Error(), "different kind of lock", "call %d of %s on %q", i, name, fields)
 				}
 				require.Equal(t, fields, server.Do(t, "HGETALL", fixture.LockName).Texts(), name)
 			}
@@ -57,7 +57,7 @@ func TestStringUnderTheNameOfALockSaysWhatToDo(t *testing.T) {
 		_, err := kind(client, fixture.LockName).TryLock(t.Context())
 		require.ErrorIs(t, err, redlatch.ErrWrongType, name)
 		require.ErrorAs(t, err, new(*rueidis.RedisError), name)
-		require.Regexp(t, "holds something else, see TYPE: WRONGTYPE .*; choose another name", err.Error(), name)
+		require.Regexp(t, "holds other data [(]check it with TYPE[)]: WRONGTYPE .*; choose a different name", err.Error(), name)
 		require.NotRegexp(t, "[0-9a-f]{40}|user_script|ShedLock|s3cret", err.Error(), name)
 	}
 }

@@ -112,7 +112,7 @@ func TestRefusedReleaseIsRepeatedUntilItIsDone(t *testing.T) {
 				for range 3 {
 					err := hold.Unlock(context.Background())
 					requireUnavailable(t, err, words)
-					require.ErrorContains(t, err, "not confirmed the release")
+					require.ErrorContains(t, err, "not confirm the release")
 				}
 				require.Len(t, r.LockEntries(), 1)
 				r.Relay.OnRequest(nil)

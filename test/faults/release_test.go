@@ -144,7 +144,7 @@ func TestReleaseThatGaveUpIsDoneInTheBackground(t *testing.T) {
 		late()
 		if err != nil {
 			require.ErrorIs(r, err, redlatch.ErrUnavailable)
-			require.ErrorContains(r, err, "not confirmed the release")
+			require.ErrorContains(r, err, "not confirm the release")
 		}
 		require.ErrorIs(r, hold.Err(), redlatch.ErrNotHeld)
 		r.RequireNothingLeft()

@@ -39,7 +39,7 @@ func TestRequestsInDoubtDoNotFillTheLog(t *testing.T) {
 		relay.Down()
 		all.Wait()
 		require.NoError(t, c.Shutdown(t.Context())) // it gives up when the leases are over
-		fixture.Until(t, func() bool { return logs.Count("did not say what became of more requests") > 0 }, "all are logged")
-		require.LessOrEqual(t, logs.Count("did not say what became of"), 150)
+		fixture.Until(t, func() bool { return logs.Count("did not report the outcome of more requests") > 0 }, "all are logged")
+		require.LessOrEqual(t, logs.Count("did not report a request's outcome"), 150)
 	})
 }

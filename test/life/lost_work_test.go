@@ -59,7 +59,7 @@ func requireLeadsWith(t *testing.T, err, cause, work error) {
 	require.ErrorIs(t, err, cause)
 	require.ErrorIs(t, err, work)
 	require.NotContains(t, err.Error(), "\n")
-	loss, found := strings.CutSuffix(err.Error(), "; the work has returned: "+work.Error())
+	loss, found := strings.CutSuffix(err.Error(), "; the function returned: "+work.Error())
 	require.True(t, found, err.Error())
 	require.Regexp(t, `^redlatch: \w+ "order:1`, loss)
 	require.Contains(t, loss, cause.Error())

@@ -44,7 +44,7 @@ func TestRunSaysOnlyWhatBecameOfTheWork(t *testing.T) {
 
 					relay.Up(t)
 					time.Sleep(time.Minute)
-					require.Equal(t, round+1, log.Count("but the release has failed"), log.String())
+					require.Equal(t, round+1, log.Count("but releasing its lock failed"), log.String())
 					require.Zero(t, client.Stats().InDoubt)
 				}
 				fixture.IsFree(t, lock(client, "order:1"))

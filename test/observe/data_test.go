@@ -53,7 +53,7 @@ func TestDataUnderTheNameOfALockIsLogged(t *testing.T) {
 		require.Positive(t, r.Server.TTL(t, key), kind)
 	}
 	require.Contains(t, log.String(), "will expire")
-	require.Contains(t, log.String(), "another name")
+	require.Contains(t, log.String(), "a different name")
 	require.NotRegexp(t, "card|s3cret", log.String())
 }
 

@@ -157,7 +157,7 @@ func slowExport(ctx context.Context) error {
 	return nil
 }
 
-const longHoldLine = "a lock is held for long"
+const longHoldLine = "a lock has been held for a long time"
 
 // logWithLongHold returns the log of a client whose LongHold is a minute.
 func logWithLongHold(t *testing.T, use func(context.Context, *redlatch.Client)) *fixture.LogBuffer {
@@ -204,5 +204,5 @@ func TestLongHoldCountsAllButTheFirstHundredLines(t *testing.T) {
 		all.Wait()
 	})
 	assert.Equal(t, 100, log.Count(longHoldLine))
-	assert.Equal(t, 1, log.Count(`"more locks are held for long" locks=30`))
+	assert.Equal(t, 1, log.Count(`"more locks have been held for a long time" locks=30`))
 }

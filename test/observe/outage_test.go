@@ -138,6 +138,6 @@ func TestTheLogOffersARestartAsTheReasonForANewServer(t *testing.T) {
 		server.RestartAsMaster(t)
 		time.Sleep(5 * time.Second)
 		fixture.Release(t, fixture.Take(t, rlock.New(client, "order")))
-		require.Equal(t, 1, logs.Count("the address leads to another server, or the server has restarted"), logs)
+		require.Equal(t, 1, logs.Count("the address now points to a different server, or the server has restarted"), logs)
 	})
 }

@@ -26,7 +26,7 @@ import (
 
 const (
 	lateWorkLine = "a function keeps its lock long after its context has ended"
-	stuckLine    = "calls keep giving up at a lock that one owner has held for long"
+	stuckLine    = "calls keep giving up on a lock that one owner has held for a long time"
 )
 
 // scene is two pods and a Java service around the lock "l". The pods share a log.

@@ -101,7 +101,7 @@ func TestLogInIsRepeatedBeforeItExpires(t *testing.T) {
 	before := server.Clients(t, "pubsub")[0].ID
 	r.Until(func() bool { return server.CommandStats(t)["auth"] >= 2 }, "nobody logs in again")
 	v.password.Store("s3cret-wrong")
-	r.Until(func() bool { return logs.Count("could not log in again") > 0 }, "a wrong password is not reported")
+	r.Until(func() bool { return logs.Count("could not reauthenticate") > 0 }, "a wrong password is not reported")
 	require.NotContains(t, logs.String(), "s3cret")
 	require.Equal(t, before, server.Clients(t, "pubsub")[0].ID)
 	r.Release(hold)
@@ -114,7 +114,7 @@ func TestOpenSaysWhyThereAreNoCredentials(t *testing.T) {
 	v := newVault("s3cret-2")
 	cfg := config.Config{Servers: config.Single("redis://" + server.Addr())}
 	v.use(&cfg)
-	require.ErrorContains(t, fixture.OpenRefused(t, cfg), "refused user and password")
+	require.ErrorContains(t, fixture.OpenRefused(t, cfg), "rejected the username or password")
 	v.fails.Store(true)
 	for _, o := range [][]redistest.Option{nil, {redistest.WithPassword("s3cret-1")}} { // this one answers nobody without a log-in
 		address := redistest.Start(t, o...).Addr()
@@ -126,7 +126,7 @@ func TestOpenSaysWhyThereAreNoCredentials(t *testing.T) {
 // The function runs in a goroutine of the client, where nobody could recover from a panic.
 func TestCredentialsThatPanicAreAnError(t *testing.T) {
 	t.Parallel()
-	for words, fault := range map[string]func(){"a bug in the vault": func() { panic("a bug in the vault") }, "ended its goroutine": runtime.Goexit} {
+	for words, fault := range map[string]func(){"a bug in the vault": func() { panic("a bug in the vault") }, "exited its goroutine": runtime.Goexit} {
 		err := fixture.OpenRefused(t, config.Config{
 			Servers: config.Single(redistest.Start(t).URL()),
 			Credentials: func(context.Context, config.CredentialsContext) (config.Credentials, error) {

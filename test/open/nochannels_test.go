@@ -194,6 +194,6 @@ func TestLogNamesTheMissingChannelsOnceForManyCalls(t *testing.T) {
 	for _, warning := range warnings {
 		require.Contains(t, warning, "&redisson_* +publish +subscribe")
 	}
-	require.Equal(t, 2, log.Count("waiters in Java get no message"))
-	require.Equal(t, 2, log.Count("this user's waiters poll, other users' waiters in Go wake seconds late"))
+	require.Equal(t, 2, log.Count("Java waiters are not notified"))
+	require.Equal(t, 2, log.Count("this user's waiters poll, other users' Go waiters wake up seconds late"))
 }

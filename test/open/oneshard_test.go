@@ -79,6 +79,6 @@ func TestReplicatedOnAClusterIsRefused(t *testing.T) {
 	addresses := redistest.StartCluster(t, redistest.WithReplicas(0)).Addresses()
 	for _, some := range [][]string{addresses[:1], addresses} {
 		err := fixture.OpenRefused(t, config.Config{Servers: config.Replicated(some...)})
-		require.ErrorContains(t, err, "is a node of a cluster and serves only a part of the slots; describe the servers by config.Cluster")
+		require.ErrorContains(t, err, "is a cluster node and serves only some of the slots; use config.Cluster")
 	}
 }

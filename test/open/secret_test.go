@@ -92,7 +92,7 @@ func TestEchoOfARepeatedLogInShowsNoPassword(t *testing.T) {
 	v, logs := newVault(secret), &fixture.LogBuffer{}
 	v.lasts = time.Second
 	fixture.Client(t, config.Config{Servers: config.Single(server.URL())}, []func(*config.Config){v.use}, logs.Option())
-	fixture.Until(t, func() bool { return logs.Count("could not log in again") > 0 })
+	fixture.Until(t, func() bool { return logs.Count("could not reauthenticate") > 0 })
 	require.NotContains(t, logs.String(), secret)
 }
 

@@ -44,7 +44,7 @@ func TestOverdueRenewalWarnsOnceBeforeItsResult(t *testing.T) {
 					require.EqualValues(t, i-1, failed.Load())
 					time.Sleep(200 * ms)
 					require.EqualValues(t, i, failed.Load())
-					require.Equal(t, i, s.log.Count("could not be renewed; the client keeps trying"))
+					require.Equal(t, i, s.log.Count("could not be renewed; retrying"))
 					if result == "Fails" {
 						s.relay.Cut()
 					}

@@ -248,7 +248,7 @@ func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
 				time.Sleep(3 * sec)
 				assert.Zero(t, s.log.Count("overload"))
 				assert.Equal(t, 3, s.log.Count("set LoadShedding to ShedWhenSlow"))
-				assert.Equal(t, 3, s.log.Count("calls have stopped waiting"))
+				assert.Equal(t, 3, s.log.Count("calls are no longer waiting"))
 			})
 		}
 	}

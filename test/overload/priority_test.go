@@ -53,7 +53,7 @@ func TestBurstDoesNotMoveAClientToASecondMaster(t *testing.T) {
 			relay.RoundTrip(ms)
 			time.Sleep(10 * sec)
 			fixture.IsHeld(t, rlock.New(client, "order"))
-			require.Zero(t, log.Count("the address leads to another server"))
+			require.Zero(t, log.Count("the address now points to a different server"))
 			require.NoError(t, hold.Unlock(t.Context()))
 		})
 	}

@@ -107,7 +107,7 @@ func TestWaitOfARenewalEndsWithItsHolds(t *testing.T) {
 			time.Sleep(100 * ms)
 			require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
 			require.ErrorIs(t, hold.Err(), redlatch.ErrUnavailable)
-			require.Equal(t, 1, s.log.Count("could not be renewed; the client keeps trying"))
+			require.Equal(t, 1, s.log.Count("could not be renewed; retrying"))
 		})
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
-const hotLock = "a lock is wanted more often than it can serve"
+const hotLock = "a lock is overloaded"
 
 // sale offers one lock ten times the requests that it can serve.
 func sale(kind string) (l load, limit float64) {

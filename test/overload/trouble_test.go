@@ -33,7 +33,7 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 			require.ErrorContains(t, last.err, "nothing was sent to "+s.relay.Addr()+": "+slowServer)
 			time.Sleep(3 * sec)
 			require.Equal(t, peaks, s.log.Count("a server is overloaded"))
-			require.Equal(t, peaks, s.log.Count("an overload is over"))
+			require.Equal(t, peaks, s.log.Count("an overload has ended"))
 		}
 		assert.Regexp(t, `delayed_calls=\d{3,4} failed_calls=\d{3,4}`, s.log.String())
 		assert.Zero(t, s.log.Count("outage"))
@@ -48,10 +48,10 @@ func TestOverloadIsToldFromAnOutage(t *testing.T) {
 				require.NotContains(t, r.err.Error(), slowServer)
 			}
 		}
-		assert.Zero(t, s.log.Count("an overload is over"))
+		assert.Zero(t, s.log.Count("an overload has ended"))
 		s.server.Cont(t)
 		s.offer(load{phases: []phase{{10, 5 * sec}}})
-		assert.Equal(t, 1, s.log.Count("an overload is over"))
+		assert.Equal(t, 1, s.log.Count("an overload has ended"))
 	})
 	virtual(t, "Outage", func(t *testing.T) {
 		s := single(t).open(1)

@@ -143,7 +143,7 @@ func (*process) Enabled(_ context.Context, l slog.Level) bool { return l >= slog
 func (p *process) WithAttrs([]slog.Attr) slog.Handler         { return p }
 func (p *process) WithGroup(string) slog.Handler              { return p }
 func (p *process) Handle(_ context.Context, r slog.Record) error {
-	if !strings.HasPrefix(r.Message, "a server did not say what became of a request") {
+	if !strings.HasPrefix(r.Message, "a server did not report a request's outcome") {
 		return nil
 	}
 	p.s.mu.Lock()

@@ -129,7 +129,7 @@ func TestErrorOfTheServerIsNotStaleAndWritesNothing(t *testing.T) {
 		words string
 	}{
 		{[]string{"SET", fence, "abc"}, fence},
-		{[]string{"SET", fence, "9223372036854775808"}, "64 bits"},
+		{[]string{"SET", fence, "9223372036854775808"}, "64-bit integer"},
 		{[]string{"RPUSH", fence, "34"}, "WRONGTYPE"},
 		{[]string{"SET", key, "12"}, "WRONGTYPE"},
 	} {

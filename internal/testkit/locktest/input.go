@@ -58,7 +58,7 @@ var refusalPromises = []promise{
 		l := s.lock(p)
 		s.refuses(redlatch.WithOwner(context.Background(), redlatch.Owner{}), l, nil, []string{"Owner"})
 		for _, thread := range []int64{1 << 62, 1<<62 + 1, 1<<62 + 1<<56 - 1} {
-			words := []string{"thread id", "reserved", "leave out WithThreadID"}
+			words := []string{"thread id", "reserved", "omit WithThreadID"}
 			s.refuses(redlatch.WithThreadID(context.Background(), thread), l, nil, words)
 		}
 		for _, thread := range []int64{0, 1, -1, 1<<62 - 1, 1<<62 + 1<<56, -1 << 63, 1<<63 - 1} {

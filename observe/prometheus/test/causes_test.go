@@ -203,9 +203,9 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 					}
 				}
 				if situation.alert == hot {
-					assert.Regexp(t, `wanted more often than it can serve.* lock=shop`, s.log.String())
+					assert.Regexp(t, `a lock is overloaded.* lock=shop`, s.log.String())
 				} else if situation.alert != healthy {
-					assert.Zero(t, s.log.Count("wanted more often"))
+					assert.Zero(t, s.log.Count("overloaded"))
 				}
 			})
 		}

@@ -94,10 +94,10 @@ const joinedLines = 4
 // fieldsToFlags rewrites the library's advice about configuration fields as advice about flags. The
 // tests check each pair against a real error of the library.
 var fieldsToFlags = strings.NewReplacer(
-	"describe the servers by config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
-	"describe the servers by config.Sentinel", "add --sentinel NAME",
-	"describe it by config.Single, or its sentinels by config.Sentinel", "leave out --cluster, or name its sentinels with --sentinel",
-	"set Password, and Username where it knows several", "use --password-file or $"+EnvPassword+", and --username if it knows several",
+	"use config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
+	"use config.Sentinel", "add --sentinel NAME",
+	"use config.Single for it, or config.Sentinel for its sentinels", "leave out --cluster, or name its sentinels with --sentinel",
+	"set Password, and Username if it has several users", "use --password-file or $"+EnvPassword+", and --username if it has several users",
 	"check Username and Password", "check --username and --password-file or $"+EnvPassword+", or the log-in in --redis or --config",
 	"check SentinelUsername and SentinelPassword", "check the user and the password in --redis or --config",
 	"check TLS.RootCAs", "name its file with --tls-ca",
@@ -108,10 +108,10 @@ var fieldsToFlags = strings.NewReplacer(
 	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
 	"with SyncedSlavesOff", "with --synced-slaves-off",
 	"with Config.AllowEviction", "with --allow-eviction",
-	"RestartDelay lets it", "--restart-delay lets it",
+	"RestartDelay prevents it", "--restart-delay prevents it",
 	"RestartDelay needs", "--restart-delay needs",
-	"leave RestartDelay out", "leave --restart-delay out",
-	"; for one of redsync or redislock see Config.WaitForStringLocks", ", or a lock of redsync or redislock",
+	"do not set RestartDelay", "do not set --restart-delay",
+	"; for a redsync or redislock lock, see Config.WaitForStringLocks", "; it may also be a redsync or redislock lock",
 	"if the key is another library's lock, see Config.WaitForStringLocks", "the key may be another library's lock",
 )
 

@@ -31,7 +31,7 @@ func TestNumericMapKeyNeedsItsJavaType(t *testing.T) {
 func TestReadingATicketConsumesOnlyTheFirstLine(t *testing.T) {
 	in := strings.NewReader("rl1.AAAA\nrest")
 	_, err := ReadTicket(in, "-")
-	require.ErrorContains(t, err, "cut off or damaged")
+	require.ErrorContains(t, err, "truncated or corrupted")
 	rest, err := io.ReadAll(in)
 	require.NoError(t, err)
 	require.Equal(t, "rest", string(rest))
