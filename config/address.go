@@ -69,8 +69,9 @@ const (
 	defaultPort    = "6379"
 	sentinelPort   = "26379"
 	addressForms   = "redis://host:port/db, rediss://…, valkey://…, valkeys://…, unix:///path, redis+uds:///path or host:port"
-	encodingAdvice = addressForms +
-		", with special characters in user and password percent-encoded, or these in Username and Password"
+	formsAdvice    = "must be " + addressForms
+	encodingAdvice = formsAdvice +
+		"; percent-encode special characters in the user and password, or use Username and Password"
 )
 
 // percentEncoded escapes the characters in the credentials that Redisson accepts but url.Parse
@@ -92,10 +93,10 @@ func percentEncoded(address string) string {
 // returned, because they quote the address, including its password.
 func parseAddress(raw, port string) (endpoint, *FieldError) {
 	if raw == "" {
-		return endpoint{}, addressFault("an empty address", addressForms)
+		return endpoint{}, addressFault("an empty address", formsAdvice)
 	}
 	if javafile.IsConnectionString(raw) {
-		return endpoint{}, addressFault(javafile.ConnectionString, javafile.URLInstead)
+		return endpoint{}, addressFault(javafile.ConnectionString, "must be "+javafile.URLInstead)
 	}
 	scheme, _, hasScheme := strings.Cut(raw, "://")
 	if !hasScheme {
@@ -107,11 +108,11 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 	}
 	u, err := url.Parse(percentEncoded(located))
 	if err != nil || !strings.EqualFold(scheme, u.Scheme) {
-		return endpoint{}, addressFault("an address that is no URL", encodingAdvice)
+		return endpoint{}, addressFault("not a valid URL", encodingAdvice)
 	}
 	kind, known := schemes[u.Scheme]
 	if !known {
-		return endpoint{}, addressFault("an address of the scheme "+quoteIfSafe(raw, scheme), addressForms)
+		return endpoint{}, addressFault("an address with the scheme "+quoteIfSafe(raw, scheme), formsAdvice)
 	}
 	if strings.Contains(raw, "#") {
 		return endpoint{}, addressFault(`an address with "#"`, encodingAdvice)
@@ -126,7 +127,7 @@ func parseAddress(raw, port string) (endpoint, *FieldError) {
 		fault = e.setDatabase(located, u.Path)
 	}
 	if strings.Contains(e.Addr, "&password=") { // messages show hosts and paths, so the password would leak
-		return endpoint{}, addressFault("an address with a password in its host or path", `a "?" before the first parameter`)
+		return endpoint{}, addressFault("an address with a password in its host or path", `put a "?" before the first parameter`)
 	}
 	if fault == nil {
 		fault = e.setQuery(parameters)
@@ -148,7 +149,7 @@ func isList(raw string) bool {
 
 // listFault returns the error for a list in the place of one address. next says where the parts go.
 func listFault(next string) *FieldError {
-	return addressFault("several addresses in one string", "one address in each string: split it at the commas, and "+next)
+	return addressFault("several addresses in one string", "each string must contain one address, so split it at the commas and "+next)
 }
 
 // portOf returns the port of u, or byDefault if u has no port. It returns "" for a colon without a
@@ -181,13 +182,13 @@ func notInHost(r rune) bool {
 func (e *endpoint) setHostPort(raw, host, port string) *FieldError {
 	switch {
 	case host == "":
-		return addressFault("an address without a host", addressForms)
+		return addressFault("an address without a host", formsAdvice)
 	case strings.Contains(host, ":") && !strings.Contains(raw, "["):
 		return addressFault("an address with more than one host, or an IPv6 address without brackets",
-			"one host: redis://[::1]:6379")
+			"must have a single host, as in redis://[::1]:6379")
 	}
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return addressFault("an address with the port "+quoteIfSafe(raw, port), "a port from 1 to 65535")
+		return addressFault("an address with the port "+quoteIfSafe(raw, port), "the port must be between 1 and 65535")
 	}
 	e.Network, e.Addr = "tcp", net.JoinHostPort(host, port)
 	return nil
@@ -201,7 +202,7 @@ func (e *endpoint) setDatabase(raw, path string) *FieldError {
 	n, err := strconv.ParseUint(db, 10, 31)
 	if err != nil {
 		return addressFault("an address with the database "+quoteIfSafe(raw, db),
-			"a number from 0 to 2147483647 after the slash, or no slash")
+			"put a number between 0 and 2147483647 after the slash, or omit the slash")
 	}
 	e.database = int(n)
 	return nil
@@ -210,14 +211,14 @@ func (e *endpoint) setDatabase(raw, path string) *FieldError {
 func (e *endpoint) setSocket(raw string, u *url.URL) *FieldError {
 	if u.Host != "" || len(u.Path) < 2 {
 		return addressFault("a Unix socket without an absolute path",
-			"three slashes and the path: redis+uds:///run/redis.sock")
+			"use three slashes before the path, as in redis+uds:///run/redis.sock")
 	}
 	// An "@" in the path is probably the end of a password that has an unencoded "/". Reject the
 	// address, because messages show the path and would leak the password.
 	_, after, _ := strings.Cut(raw, "://")
 	if _, path, _ := strings.Cut(after, "/"); strings.Contains(path, "@") {
 		return addressFault(`a Unix socket with an "@" in its path`,
-			`"%40" for an "@" in the path, or "%2F" for a "/" in the password`)
+			`write "%40" for an "@" in the path, or "%2F" for a "/" in the password`)
 	}
 	e.Network, e.Addr = "unix", u.Path
 	return nil
@@ -231,7 +232,7 @@ func addressFault(value, allowed string) *FieldError {
 // may contain a password, because an unescaped password can end up in any part.
 func quoteIfSafe(address, piece string) string {
 	if strings.ContainsAny(address, "@?#=") {
-		return "(not shown, it may hold a password)"
+		return "(not shown because it may contain a password)"
 	}
 	return strconv.Quote(clip.Text(piece))
 }

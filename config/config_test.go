@@ -161,19 +161,19 @@ func TestAnErrorNamesFieldValueAndAllowedRange(t *testing.T) {
 		want string
 	}{
 		{config.Config{LockWatchdogTimeout: 50 * time.Millisecond}, "LockWatchdogTimeout is 50ms; " +
-			"allowed is 100ms to 876000h0m0s (0 means the default of 30s)"},
+			"must be between 100ms and 100 years (0 means the default of 30s)"},
 		{config.Config{HandOffLimit: -5}, "HandOffLimit is -5; " +
-			"allowed is 1 to 10000, or NoHandOff (0 means the default of 128)"},
+			"must be between 1 and 10000, or NoHandOff (0 means the default of 128)"},
 		{config.Config{RetryDelay: config.Delay{Max: time.Second}}, "RetryDelay is 0s..1s; " +
-			"allowed is 1ms <= Min <= Max <= 1h0m0s (both 0 means the default of 1s..2s)"},
+			"must satisfy 1ms <= Min <= Max <= 1h (set both to 0 for the default of 1s..2s)"},
 		{config.Config{ClientName: "my app"}, `ClientName is "my app"; ` +
-			"allowed is printable ASCII without spaces, or empty"},
+			"must be printable ASCII without spaces, or empty"},
 		{config.Config{DriftMargin: 0.5}, "DriftMargin is 0.5; " +
-			"allowed is above 0 and below 0.5 (0 means the default of 0.01)"},
+			"must be above 0 and below 0.5 (0 means the default of 0.01)"},
 		{config.Config{ShardedSubscriptionMode: 9}, "ShardedSubscriptionMode is ShardedSubscriptionMode(9); " +
-			"allowed is AUTO, ON or OFF"},
-		{config.Config{CheckLockSyncedSlaves: config.SyncedSlavesAtLeast(0)}, "CheckLockSyncedSlaves is at least a number " +
-			"below 1; allowed is SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with 1 to 1000"},
+			"must be AUTO, ON or OFF"},
+		{config.Config{CheckLockSyncedSlaves: config.SyncedSlavesAtLeast(0)}, "CheckLockSyncedSlaves is at least n, where n is " +
+			"less than 1; must be SyncedSlavesAny, SyncedSlavesOff, or SyncedSlavesAtLeast with a count between 1 and 1000"},
 	} {
 		c.cfg.Servers = config.Single(local)
 		_, err := c.cfg.WithDefaults()

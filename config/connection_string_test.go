@@ -36,7 +36,7 @@ func TestConnectionStringIsRefusedByEachConstructorAndNotShown(t *testing.T) {
 		} {
 			cfg := config.Config{Servers: servers}
 			_, err := cfg.WithDefaults()
-			require.ErrorContains(t, err, "Servers is a connection string", text)
+			require.ErrorContains(t, err, "Servers is an Azure connection string", text)
 			require.ErrorContains(t, err, urlAdvice, text)
 			require.NotContains(t, fmt.Sprintf("%v %#v %v %v %s", err, cfg, servers.LogValue(), servers.Addresses(), servers.MasterName()), "hunter")
 		}
@@ -64,7 +64,7 @@ func TestConnectionStringIsRefusedInEachFileAndNotShown(t *testing.T) {
 			file := fmt.Sprintf(c.text, text)
 			require.NoError(t, os.WriteFile(path, []byte(file), 0o600))
 			cfg, warnings, err := config.LoadFile(path, config.FileOptions{PropertyPrefix: c.prefix, Env: []string{"AZURE=" + text}})
-			require.ErrorContains(t, err, "is a connection string", file)
+			require.ErrorContains(t, err, "is an Azure connection string", file)
 			require.Equal(t, 1, strings.Count(err.Error(), urlAdvice), "%s: %v", file, err)
 			require.NotContains(t, fmt.Sprint(cfg, warnings, err), "hunter", file)
 		}

@@ -55,7 +55,7 @@ var unsureServices = map[string]unsureService{
 	"JSON in a variable":      {text: inMicronaut, env: `MICRONAUT_APPLICATION_JSON={"redisson.password":"s3cret"}`, doubt: "APPLICATION_JSON"},
 	"other JSON":              {text: inMicronaut, env: `MICRONAUT_APPLICATION_JSON={"port":80}`},
 	"Spring's spelling":       {text: inMicronaut, env: "REDISSON_SINGLESERVERCONFIG_DATABASE=1", doubt: "REDISSON_SINGLE_SERVER_CONFIG_DATABASE"},
-	"a variable alone":        {text: inMicronaut, env: "REDISSON_PASSWORD=s3cret", doubt: "overrides no key"},
+	"a variable alone":        {text: inMicronaut, env: "REDISSON_PASSWORD=s3cret", doubt: "does not override any key"},
 	"a variable that is used": {text: inMicronaut + "redisson.single-server-config.password=${REDISSON_PASSWORD}", env: "REDISSON_PASSWORD=s3cret"},
 	"a config client":         {text: inMicronaut, beside: files{"bootstrap.yml": "micronaut.config-client.enabled: true"}, doubt: "config-client"},
 	"no config client":        {text: inMicronaut, beside: files{"bootstrap.yml": "micronaut.config-client.enabled: false"}},

@@ -20,11 +20,11 @@ func TestTheKeysOfQuarkusAreRead(t *testing.T) {
 		{Name: "prod is the default", Files: with("%prod." + key + "database=2\n%dev." + key + "database=3"), Means: "single a.test:1 database=2"},
 		{Name: "a profile", Files: with("%dev,test." + key + "database=3"), Env: []string{"QUARKUS_PROFILE=dev"}, Means: "single a.test:1 database=3"},
 		{Name: "a variable", Files: with(""), Env: []string{"QUARKUS_REDISSON_SINGLE_SERVER_CONFIG_DATABASE=4"}, Means: "single a.test:1 database=4"},
-		{Name: "a variable alone", Files: with(""), Env: []string{"QUARKUS_REDISSON_SINGLE_SERVER_CONFIG_USERNAME=u"}, Refused: "overrides no key"},
+		{Name: "a variable alone", Files: with(""), Env: []string{"QUARKUS_REDISSON_SINGLE_SERVER_CONFIG_USERNAME=u"}, Refused: "does not override any key"},
 		{Name: "a mapper", Files: with(key + "name-mapper=com.shop.Mapper"), Refused: "name-mapper (line 5) is a Java class"},
-		{Name: "a missing file", Files: with("quarkus.redisson.file=r.yml"), Refused: "not beside this one"},
-		{Name: "further files", Files: with("quarkus.config.locations=more.properties"), Refused: "leads to further settings"},
-		{Name: "no keys", Files: files{"application.properties": "quarkus.http.port=1"}, Refused: "the configuration of Quarkus does not say"},
+		{Name: "a missing file", Files: with("quarkus.redisson.file=r.yml"), Refused: "not in the same directory as this one"},
+		{Name: "further files", Files: with("quarkus.config.locations=more.properties"), Refused: "loads additional settings"},
+		{Name: "no keys", Files: files{"application.properties": "quarkus.http.port=1"}, Refused: "the Quarkus configuration does not specify"},
 		{Name: "the file of a profile", Means: "single a.test:1 database=5", Files: files{
 			"application.properties": start, "application-prod.properties": key + "database=5",
 		}},
@@ -52,7 +52,7 @@ func TestTheKeysOfMicronautAreRead(t *testing.T) {
 		Name: "an environment", Env: []string{"MICRONAUT_ENVIRONMENTS=prod", "REDIS=redis://b.test:2"},
 		Files: files{"application.yml": start, "application-prod.yml": other}, Means: "single b.test:2 database=2",
 	}, springtest.Service{
-		Name: "one that Micronaut deduces", Files: files{"application.yml": start, "application-k8s.yml": other}, Refused: "name k8s first",
+		Name: "one that Micronaut deduces", Files: files{"application.yml": start, "application-k8s.yml": other}, Refused: "list k8s first",
 	}, springtest.Service{
 		Name: "a chain of names", Files: application(strings.ReplaceAll(start, "`", "")), Refused: "put backticks",
 	}, springtest.Service{

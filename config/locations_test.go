@@ -28,7 +28,7 @@ func TestFurtherFileIsRefusedAlsoIfAnotherVariableNamesTheLoadedOne(t *testing.T
 			if loaded != further {
 				env := []string{loaded + "=file:" + path, further + "=file:/etc/orders/redis.yml"}
 				_, _, err := config.LoadFile(path, config.FileOptions{Env: env})
-				require.ErrorContains(t, err, "$"+further+" names further files", "%v", env)
+				require.ErrorContains(t, err, "$"+further+" names additional files", "%v", env)
 			}
 		}
 	}
@@ -63,7 +63,7 @@ func TestFileURLIsFoundWhereverSpringTakesALocation(t *testing.T) {
 		}
 
 		_, err := load("spring.config.import: optional:" + url + string(filepath.Separator))
-		require.ErrorContains(t, err, "takes settings from a server or a folder")
+		require.ErrorContains(t, err, "loads settings from a server or a directory")
 
 		env := []string{"SPRING_CONFIG_LOCATION=" + url + "/redis.yml"}
 		_, _, err = config.LoadFile(filepath.Join(folder, "redis.yml"), config.FileOptions{Env: env})

@@ -34,7 +34,7 @@ func TestAMapperThatOnlyJavaKnowsIsRefusedUntilTheProgramHasOne(t *testing.T) {
 	for text, want := range map[string]string{
 		single + "nameMapper: !<com.acme.Mapper> {}\n":                      "nameMapper (line 3) is the Java class com.acme.Mapper",
 		single + "  nameMapper: !<com.acme.PrefixNameMapper> {prefix: a}\n": "nameMapper (line 3) is the Java class",
-		"spring.redis.host: h\nredisson:\n  keyPrefix: shop\n":              `redisson.keyPrefix (line 3) is "shop", so Java code probably puts "shop:"`,
+		"spring.redis.host: h\nredisson:\n  keyPrefix: shop\n":              `redisson.keyPrefix (line 3) is "shop", so the Java code probably prefixes each name with "shop:"`,
 	} {
 		cfg, _ := read(t, text)
 		cfg.Servers = config.Single("other:1")

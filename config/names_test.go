@@ -30,11 +30,11 @@ func TestBadNamesAreRefused(t *testing.T) {
 		mapper     func(string) string
 		name, want string
 	}{
-		{nil, "", "bad lock name: the name is empty; allowed is 1 to 65536 bytes"},
-		{prefix, "", "bad lock name: the name is empty; allowed is 1 to 65536 bytes"},
-		{none, "order:1", `bad lock name: NameMapper turned "order:1" into an empty name; allowed is 1 to 65536 bytes`},
-		{nil, long + "n", "has 65537 bytes in Redis; allowed is 1 to 65536 bytes"},
-		{prefix, long, "has 65540 bytes in Redis; allowed is 1 to 65536 bytes"},
+		{nil, "", "bad lock name: the name is empty; must be between 1 and 65536 bytes"},
+		{prefix, "", "bad lock name: the name is empty; must be between 1 and 65536 bytes"},
+		{none, "order:1", `bad lock name: NameMapper turned "order:1" into an empty name; must be between 1 and 65536 bytes`},
+		{nil, long + "n", "is 65537 bytes long in Redis; must be between 1 and 65536 bytes"},
+		{prefix, long, "is 65540 bytes long in Redis; must be between 1 and 65536 bytes"},
 	} {
 		got, err := config.Config{NameMapper: c.mapper}.MapName(c.name)
 		require.ErrorIs(t, err, config.ErrName)
@@ -85,13 +85,13 @@ func TestSlotIsThatOfTheClusterSpecification(t *testing.T) {
 
 func TestNamesThatBreakInAClusterSayWhy(t *testing.T) {
 	for name, want := range map[string]string{
-		"a{b":     `its "{" has no "}" after it`,
-		"a}b{c":   `its "{" has no "}" after it`,
-		"{}x":     `its first "{" is followed by "}" at once`,
-		"a{}b{c}": `its first "{" is followed by "}" at once`,
-		"a}b": `its "}" ends the tag that is put around it too early, so "redisson_lock__channel:{a}b}" is in slot 15495 ` +
-			"but the lock itself in slot",
-		"}x": `its "}" ends the tag`,
+		"a{b":     `its "{" has no closing "}"`,
+		"a}b{c":   `its "{" has no closing "}"`,
+		"{}x":     `its first "{" is immediately followed by "}"`,
+		"a{}b{c}": `its first "{" is immediately followed by "}"`,
+		"a}b": `its "}" prematurely closes the hash tag that is wrapped around the name, so "redisson_lock__channel:{a}b}" is in slot 15495 ` +
+			"but the lock itself is in slot",
+		"}x": `its "}" prematurely closes the hash tag`,
 		"":   "the name is empty",
 	} {
 		err := config.SlotSafe(name)

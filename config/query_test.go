@@ -39,24 +39,24 @@ func TestAQueryHasTheNamesOfGoRedisAndRedisPy(t *testing.T) {
 
 func TestAFaultyQueryIsRefusedWithoutItsPassword(t *testing.T) {
 	for address, want := range map[string]string{
-		"redis://:hunter2@h:1?pool_size=3":              `the unknown parameter "pool_size"; allowed is db, protocol`,
+		"redis://:hunter2@h:1?pool_size=3":              `the unknown parameter "pool_size"; the supported parameters are db, protocol`,
 		"redis://h:1?pwd=hunter2":                       `the unknown parameter "pwd"`,
 		"redis://h:1?password=a&hunter2=b":              "an unknown parameter after password",
-		"redis://h:1?hunter2":                           "a query that can't be read",
-		"redis://h:1?password=hunter2%":                 "a query that can't be read",
+		"redis://h:1?hunter2":                           "a malformed query",
+		"redis://h:1?password=hunter2%":                 "a malformed query",
 		"redis://h:1?password=a@hunter2":                `an "@" after a "?"`,
 		"redis://u:1?hunter2=@h:1":                      `an "@" after a "?"`,
-		"redis://:a@h:1?password=hunter2":               "a wrong value of password",
-		"redis://h:1?db=1;password=hunter2":             "a wrong value of db",
+		"redis://:a@h:1?password=hunter2":               "an invalid value for password",
+		"redis://h:1?db=1;password=hunter2":             "an invalid value for db",
 		"redis://h:1/0&password=hunter2":                "the database (not shown",
 		"unix:///s&password=hunter2":                    `a "?" before`,
 		"redis://h&password=hunter2":                    `a "?" before`,
 		"h:1?password=hunter2":                          "neither a URL nor host:port",
-		"redis://h:1/1?db=2":                            "a wrong value of db",
-		"redis://h:1?protocol=4":                        "a wrong value of protocol; allowed is 2 or 3",
-		"rediss://h:1?skip_verify=maybe":                "a wrong value of skip_verify",
-		"rediss://h?skip_verify=0&ssl_cert_reqs=none":   "a wrong value of ssl_cert_reqs",
-		"redis://h:1?password=hunter2&skip_verify=true": "but without TLS",
+		"redis://h:1/1?db=2":                            "an invalid value for db",
+		"redis://h:1?protocol=4":                        "an invalid value for protocol; must be 2 or 3",
+		"rediss://h:1?skip_verify=maybe":                "an invalid value for skip_verify",
+		"rediss://h?skip_verify=0&ssl_cert_reqs=none":   "an invalid value for ssl_cert_reqs",
+		"redis://h:1?password=hunter2&skip_verify=true": "but no TLS",
 	} {
 		cfg := config.Config{Servers: config.Single(address)}
 		_, err := cfg.WithDefaults()
@@ -64,9 +64,9 @@ func TestAFaultyQueryIsRefusedWithoutItsPassword(t *testing.T) {
 		require.NotContains(t, err.Error()+cfg.String(), "hunter2")
 	}
 	requireFault(t, config.Config{Servers: config.Cluster("redis://a?protocol=2", "redis://b?protocol=3")},
-		"config: Servers is an address with other parameters")
+		"config: Servers is an address whose parameters differ")
 	requireFault(t, config.Config{Servers: config.Sentinel("m", "redis://a?password=p")},
-		"config: Servers is the address of a sentinel with a log-in in its query")
+		"config: Servers is a sentinel address with credentials in its query")
 }
 
 func TestAQueryLoosensOnlyTheTLSOfItsAddress(t *testing.T) {
@@ -83,6 +83,6 @@ func TestAQueryLoosensOnlyTheTLSOfItsAddress(t *testing.T) {
 func TestAFileOfJavaGetsNoFormsOfOtherLibraries(t *testing.T) {
 	for _, address := range []string{"redis+uds:///s?db=1", "unix:///s"} {
 		_, _, err := config.ReadRedissonYAML(strings.NewReader("singleServerConfig: {address: '" + address + "'}"))
-		require.ErrorContains(t, err, "that Redisson does not know")
+		require.ErrorContains(t, err, "that Redisson does not support")
 	}
 }

@@ -97,7 +97,7 @@ func TestFileOfRedissonThatNoKeyNamesIsRefusedIfItMeansOtherLocks(t *testing.T) 
 			"redisson.yaml":   other, "b.yml": "singleServerConfig: {address: 'redis://b.test:1'}",
 		},
 	}, springtest.Service{
-		Name: "its address is not known", Refused: "redisson.yaml may mean other servers",
+		Name: "its address is not known", Refused: "redisson.yaml may specify different servers",
 		Files: files{"application.yml": springKeys, "redisson.yaml": "singleServerConfig: {address: '${LOCKS}'}"},
 	})
 }
@@ -120,7 +120,7 @@ func TestTrueProfileWithoutSettingsIsConfirmedByAnEmptyFile(t *testing.T) {
 
 	const documents = springKeys + "spring.profiles.active: live\n---\nspring.config.activate.on-profile: prod\nspring.data.redis.database: 9\n"
 	_, _, err := config.ReadRedissonYAML(strings.NewReader(documents))
-	require.ErrorContains(t, err, `add a document that has only "spring.config.activate.on-profile: live"`)
+	require.ErrorContains(t, err, `add a document that contains only "spring.config.activate.on-profile: live"`)
 	cfg, _ := read(t, documents+"---\nspring.config.activate.on-profile: live")
 	require.Equal(t, 3, cfg.Database)
 }
@@ -172,11 +172,11 @@ func TestTextBeyondALimitOfTheReaderIsRefusedWithARemedyThatWorks(t *testing.T) 
 		chain = append(chain, fmt.Sprintf("m%d: &m%[1]d {<<: *m%d}\n", i, i-1))
 	}
 	merges := strings.Join(chain, "")
-	const database, inPlace, anchors = "spring.data.redis.database: ", "write the value in the place", `only ASCII letters, digits, "-" and "_"`
+	const database, inPlace, anchors = "spring.data.redis.database: ", "replace the placeholder with its value", `only ASCII letters, digits, "-" and "_"`
 	deep := "a: " + strings.Repeat("{a: ", 21) + "3" + strings.Repeat("}", 21) + "\n"
 	// The remedy replaces each "from" by "to".
 	for _, c := range []struct{ text, says, from, to string }{
-		{merges + "spring.data.redis: {<<: *m20}", `write the merged keys in the place of a "<<"`, "<<: *m20", "database: 3"},
+		{merges + "spring.data.redis: {<<: *m20}", `replace a "<<" with the keys that it merges`, "<<: *m20", "database: 3"},
 		{"p:q: 3\n" + database + `${p\:q:7}`, inPlace, `${p\:q:7}`, "3"},
 		{"p:7: 3\n" + database + "${p:7}", inPlace, "${p:7}", "3"},
 		{"p: 'q:3'\n" + database + "${${p}}", inPlace, "${${p}}", "3"},
@@ -187,10 +187,10 @@ func TestTextBeyondALimitOfTheReaderIsRefusedWithARemedyThatWorks(t *testing.T) 
 		{"a: &x@y 3\n" + database + "*x@y", anchors, "x@y", "x_y"},
 		{"a: &x?y 3\n" + database + "*x?y", anchors, "x?y", "x_y"},
 		{"a: *.test\n" + database + "3", `quotes around a value that begins with "*"`, "*.test", "'*.test'"},
-		{`a: "\ud83d\ude00"` + "\n" + database + "3", "such as an emoji itself", `\ud83d\ude00`, "😀"},
+		{`a: "\ud83d\ude00"` + "\n" + database + "3", "such as emoji directly", `\ud83d\ude00`, "😀"},
 		{`a: "C:\data"` + "\n" + database + "3", `write \\ for a backslash`, `\`, `\\`},
 		{"a: \"\x1b\"\n" + database + "3", `such as \x1b`, "\x1b", `\x1b`},
-		{"a:\n  b: |\n    \tx\n" + database + "3", `tab on line 3; indent with spaces. If the tab belongs to a block text`, "|", "|2"},
+		{"a:\n  b: |\n    \tx\n" + database + "3", `tab on line 3; indent with spaces. If the tab is part of a block scalar`, "|", "|2"},
 		{"a: >\n\n  \t\n  x\n" + database + "3", `as in "|2"`, ">", ">2"},
 		{"a: |\n\tx\n" + database + "3", "tab on line 2; indent with spaces", "\t", "  "},
 		{"a: 'x'\n\t# b\n" + database + "3", "tab on line 2; indent with spaces", "\t", "  "},

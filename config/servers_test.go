@@ -55,38 +55,38 @@ func TestSingleReadsEveryFormOfAddress(t *testing.T) {
 
 func TestAFaultyAddressIsReportedByValidation(t *testing.T) {
 	for address, want := range map[string]string{
-		"":                          "an empty address; allowed is redis://host:port/db",
+		"":                          "an empty address; must be redis://host:port/db",
 		"127.0.0.1":                 `"127.0.0.1", which is neither a URL nor host:port`,
 		":6379":                     "an address without a host",
-		"h:0":                       `an address with the port "0"; allowed is a port from 1 to 65535`,
+		"h:0":                       `an address with the port "0"; the port must be between 1 and 65535`,
 		"h:65536":                   `an address with the port "65536"`,
 		"redis://h:1/2147483648":    `an address with the database "2147483648"`,
 		"redis+uds:///":             "a Unix socket without an absolute path",
 		"h:1/2":                     `"h:1/2", which is neither a URL nor host:port`,
 		"redis:/h:1":                `"redis:/h:1", which is neither`,
-		"u:p@h:1":                   "(not shown, it may hold a password), which is neither",
-		"http://h:1":                `an address of the scheme "http"; allowed is redis://`,
-		"://h:1":                    "an address that is no URL",
+		"u:p@h:1":                   "(not shown because it may contain a password), which is neither",
+		"http://h:1":                `an address with the scheme "http"; must be redis://`,
+		"://h:1":                    "not a valid URL",
 		"redis://":                  "an address without a host",
 		"redis://h:":                `an address with the port ""`,
-		"redis://h:port":            "an address that is no URL",
+		"redis://h:port":            "not a valid URL",
 		"redis://::1:6379":          "an address with more than one host, or an IPv6 address",
-		"redis://a b:1":             "an address that is no URL",
-		"redis://h:1/x":             `an address with the database "x"; allowed is a number from 0 to 2147483647`,
+		"redis://a b:1":             "not a valid URL",
+		"redis://h:1/x":             `an address with the database "x"; put a number between 0 and 2147483647`,
 		"redis://h:1/+1":            `an address with the database "+1"`,
 		"redis://h:1#":              `an address with "#"`,
-		"redis+uds://run/s":         "a Unix socket without an absolute path; allowed is three slashes",
-		"redis+uds://:@/word@/s":    `a Unix socket with an "@" in its path; allowed is "%40"`,
-		"redis+uds:/run://":         "an address that is no URL",
-		"redis://u:p/hunter@h:1":    "an address that is no URL",
-		"redis://u:1/hunter@h:1":    "an address with the database (not shown, it may hold a password)",
-		"redis://u:p#hunter@h:1":    "an address that is no URL; allowed is redis://host:port/db",
-		"redis://127.0.0.1:6379\n":  "an address that is no URL",
+		"redis+uds://run/s":         "a Unix socket without an absolute path; use three slashes",
+		"redis+uds://:@/word@/s":    `a Unix socket with an "@" in its path; write "%40"`,
+		"redis+uds:/run://":         "not a valid URL",
+		"redis://u:p/hunter@h:1":    "not a valid URL",
+		"redis://u:1/hunter@h:1":    "an address with the database (not shown because it may contain a password)",
+		"redis://u:p#hunter@h:1":    "not a valid URL; must be redis://host:port/db",
+		"redis://127.0.0.1:6379\n":  "not a valid URL",
 		"redis://h:1,redis://h2:12": "several addresses in one string",
 	} {
 		servers := config.Single(address)
 		requireFault(t, config.Config{Servers: servers}, "config: Servers is "+want)
-		require.Equal(t, "single (faulty address)", servers.String())
+		require.Equal(t, "single (invalid address)", servers.String())
 		require.Empty(t, servers.Addresses())
 	}
 }
@@ -126,7 +126,7 @@ func TestZeroServersIsRefused(t *testing.T) {
 	require.Equal(t, config.ModeNone, zero.Mode())
 	require.Empty(t, zero.Addresses())
 	require.Empty(t, zero.MasterName())
-	requireFault(t, config.Config{}, `Servers is empty; allowed is a description`)
+	requireFault(t, config.Config{}, `Servers is empty; describe the servers`)
 }
 
 func TestAFaultyTopologyIsReportedByValidation(t *testing.T) {
@@ -134,25 +134,25 @@ func TestAFaultyTopologyIsReportedByValidation(t *testing.T) {
 		servers config.Servers
 		want    string
 	}{
-		{config.Cluster(), "without an address; allowed is at least one address: redis://host:port/db"},
-		{config.Sentinel("orders"), "without an address"},
-		{config.Sentinel("", "a:1"), "without the name of a master; allowed is the name that the sentinels know"},
+		{config.Cluster(), "missing an address; pass at least one address: redis://host:port/db"},
+		{config.Sentinel("orders"), "missing an address"},
+		{config.Sentinel("", "a:1"), "missing the master name; pass the master name that the sentinels use"},
 		{config.MasterSlave(""), "an empty address"},
-		{config.Replicated(), "without an address"},
+		{config.Replicated(), "missing an address"},
 		{config.Cluster("a:1", "b:1", ""), "an empty address (address 3 of 3)"},
-		{config.Cluster("a:1", "redis://b:99999"), `an address with the port "99999" (address 2 of 2); allowed is a port`},
-		{config.Cluster("redis://:hunter2@a", "redis://:hunter3@b"), "an address with another password than"},
-		{config.Replicated("redis://u:hunter2@a", "b:1", "redis://v:hunter2@c"), "an address with another user than"},
-		{config.MasterSlave("redis://a/1", "redis://b/2"), "an address with another database than the one before"},
-		{config.Cluster("redis://a", "rediss://b"), "an address with TLS and one without (address 2 of 2); allowed is TLS for all"},
-		{config.Cluster("b:1", "valkeys://a", "valkey://c"), "an address with TLS and one without (address 3 of 3)"},
-		{config.Cluster("redis+uds:///s"), "a Unix socket; allowed is host and port with a cluster topology"},
-		{config.Sentinel("m", "a:1", "redis+uds:///s"), "a Unix socket (address 2 of 2); allowed is host and port"},
-		{config.Replicated("redis+uds:///s"), "a Unix socket; allowed is host and port with a replicated topology"},
-		{config.Sentinel("m", "redis://a/3"), "the address of a sentinel with a database; allowed is no database there"},
+		{config.Cluster("a:1", "redis://b:99999"), `an address with the port "99999" (address 2 of 2); the port must be`},
+		{config.Cluster("redis://:hunter2@a", "redis://:hunter3@b"), "an address with a different password from"},
+		{config.Replicated("redis://u:hunter2@a", "b:1", "redis://v:hunter2@c"), "an address with a different user from"},
+		{config.MasterSlave("redis://a/1", "redis://b/2"), "an address with a different database from an earlier address"},
+		{config.Cluster("redis://a", "rediss://b"), "a mix of TLS and non-TLS addresses (address 2 of 2); use TLS for all"},
+		{config.Cluster("b:1", "valkeys://a", "valkey://c"), "a mix of TLS and non-TLS addresses (address 3 of 3)"},
+		{config.Cluster("redis+uds:///s"), "a Unix socket; must be host:port in a cluster topology"},
+		{config.Sentinel("m", "a:1", "redis+uds:///s"), "a Unix socket (address 2 of 2); must be host:port"},
+		{config.Replicated("redis+uds:///s"), "a Unix socket; must be host:port in a replicated topology"},
+		{config.Sentinel("m", "redis://a/3"), "a sentinel address with a database; sentinels have no databases"},
 	} {
 		requireFault(t, config.Config{Servers: c.servers}, "config: Servers is "+c.want)
-		require.Contains(t, c.servers.String(), "(faulty address)")
+		require.Contains(t, c.servers.String(), "(invalid address)")
 	}
 	_, err := config.Config{Servers: config.Sentinel("", "", "redis+uds:///s"), ScanInterval: 1}.WithDefaults()
 	require.Len(t, faults(t, err), 4, "all faults are reported at once")
@@ -236,8 +236,8 @@ func TestASentinelsLogInIsSeparate(t *testing.T) {
 		config.Single(local), config.Cluster(local), config.MasterSlave(local), config.Replicated(local),
 	} {
 		cfg := config.Config{Servers: servers, SentinelUsername: "u", SentinelPassword: "hunter2"}
-		requireFault(t, cfg, "SentinelUsername is set; allowed is nothing without Sentinel")
-		requireFault(t, cfg, "SentinelPassword is set; allowed is nothing without Sentinel")
+		requireFault(t, cfg, "SentinelUsername is set; must be empty unless the topology is Sentinel")
+		requireFault(t, cfg, "SentinelPassword is set; must be empty unless the topology is Sentinel")
 	}
 }
 
@@ -292,7 +292,7 @@ func TestPasswordWithoutItsColonIsExplained(t *testing.T) {
 	} {
 		_, err := config.Config{Servers: servers}.WithDefaults()
 		require.ErrorAs(t, err, new(*config.FieldError))
-		require.ErrorContains(t, err, "allowed is a password with a colon before it, as in redis://:password@host")
+		require.ErrorContains(t, err, "put a colon before a password, as in redis://:password@host")
 		require.NotContains(t, err.Error(), "hunter2")
 	}
 	_, err := config.Config{Servers: config.Single(local), Username: "u"}.WithDefaults()

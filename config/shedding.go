@@ -56,7 +56,7 @@ func (s LoadShedding) String() string {
 // MarshalText returns auto, when-slow or never. Other values are an error.
 func (s LoadShedding) MarshalText() ([]byte, error) {
 	if !s.valid() {
-		return nil, fmt.Errorf("config: %v is none of auto, when-slow, never", s)
+		return nil, fmt.Errorf("config: %v is not auto, when-slow or never", s)
 	}
 	return []byte(sheddingNames[s]), nil
 }
@@ -70,7 +70,7 @@ func (s *LoadShedding) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("config: LoadShedding is %q; allowed is auto, when-slow or never", clip.Text(string(text)))
+	return fmt.Errorf("config: LoadShedding is %q; must be auto, when-slow or never", clip.Text(string(text)))
 }
 
 func (s LoadShedding) valid() bool { return s >= 0 && int(s) < len(sheddingNames) }

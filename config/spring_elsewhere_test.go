@@ -71,7 +71,7 @@ func TestAllOwnKeysThatNameServersAreChecked(t *testing.T) {
 		checkServices(t, springtest.Service{
 			Name: key + " agrees", Files: files{"application.yml": start + values.same}, Means: "single a.test:6379",
 		}, springtest.Service{
-			Name: key + " differs", Files: files{"application.yml": start + values.other}, Refused: "may name other servers",
+			Name: key + " differs", Files: files{"application.yml": start + values.other}, Refused: "may name different servers",
 		})
 	}
 }

@@ -26,7 +26,7 @@ func TestPrefixOfLock4jIsAWarning(t *testing.T) {
 		{Name: "an option of a start script", Warns: shop, Files: plain, Env: []string{"JAVA_OPTS=-Dlock4j.lock-key-prefix=shop"}},
 		{Name: "a config server", Warns: shop, Files: plain, Fetched: "lock4j.lock-key-prefix=shop"},
 		{Name: "a placeholder", Warns: shop, Files: application(starterKeys + "spring.application.name: shop\nlock4j.lock-key-prefix: ${spring.application.name}")},
-		{Name: "an unknown value", Warns: "needs ${TEAM}", Files: application(starterKeys + "lock4j.lock-key-prefix: ${TEAM}")},
+		{Name: "an unknown value", Warns: "requires ${TEAM}", Files: application(starterKeys + "lock4j.lock-key-prefix: ${TEAM}")},
 		{Name: "own keys", Warns: shop, PropertyPrefix: "app", Files: application("app: {host: a.test, database: 1}\nlock4j.lock-key-prefix: shop")},
 		{Name: "the default", Files: application(starterKeys + "lock4j: {lock-key-prefix: lock4j, expire: 1000}")},
 		{Name: "the default wins", Files: application(starterKeys + "lock4j.lock-key-prefix: shop"), Env: []string{"LOCK4J_LOCKKEYPREFIX=lock4j"}},

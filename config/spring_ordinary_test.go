@@ -60,7 +60,7 @@ func TestAFileThatIsAllForOneProfileMeansThatProfile(t *testing.T) {
 		Files: files{"redis.yml": text},
 	}, springtest.Service{
 		Name: "another profile is asked for", Load: "redis.yml", Profiles: []string{"dev"},
-		Refused: "does not have the profile prod", Files: files{"redis.yml": text},
+		Refused: "does not include the profile prod", Files: files{"redis.yml": text},
 	})
 }
 
@@ -88,7 +88,7 @@ func TestSpringBoot2TakesNoDatabaseFromAURL(t *testing.T) {
 		Name: "in the key", Means: "single a.test:1 database=3",
 		Files: files{"application.yml": "spring.redis: {url: 'redis://a.test:1', host: a.test, port: 1, database: 3}\n"},
 	}, springtest.Service{
-		Name: "another one in the URL", Refused: "means database 8",
+		Name: "another one in the URL", Refused: "selects database 8",
 		Files: files{"application.yml": "spring.redis: {url: 'redis://a.test:1/8', database: 3}\n"},
 	})
 }
@@ -98,7 +98,7 @@ func TestOwnKeysThatNameTheSameServerAreNoReasonToRefuse(t *testing.T) {
 		Name: "the default port", Means: "single a.test:6379",
 		Files: files{"application.yml": "spring.redis.host: a.test\nredisson.address: redis://a.test:6379\n"},
 	}, springtest.Service{
-		Name: "the end of another host's name", Refused: "may name other servers",
+		Name: "the end of another host's name", Refused: "may name different servers",
 		Files: files{"application.yml": "spring.redis: {host: cache-redis, port: 6379}\nredisson.address: redis:6379\n"},
 	})
 }
@@ -115,7 +115,7 @@ func TestAnImportFromAServerThatIsSwitchedOffChangesNothing(t *testing.T) {
 		Name: "by the file", Means: "single a.test:6379",
 		Files: files{"application.yml": host + "spring.config.import: 'optional:configserver:'\nspring.cloud.config.enabled: false\n"},
 	}, springtest.Service{
-		Name: "on again by a profile", Profiles: []string{"prod"}, Refused: "takes settings from a server",
+		Name: "on again by a profile", Profiles: []string{"prod"}, Refused: "loads settings from a server",
 		Files: files{
 			"application.yml":      nacos["application.yml"] + "spring.cloud.nacos.config.enabled: false\n",
 			"application-prod.yml": "spring.cloud.nacos.config.enabled: true\n",
@@ -126,13 +126,13 @@ func TestAnImportFromAServerThatIsSwitchedOffChangesNothing(t *testing.T) {
 func TestAnOptionalFolderThatIsMissingIsLikeSuchAFile(t *testing.T) {
 	const start = "spring.data.redis.host: a.test\nspring.config.import: "
 	checkServices(t, springtest.Service{
-		Name: "missing", Means: "single a.test:6379", Warns: `names "secrets/", which is not here`,
+		Name: "missing", Means: "single a.test:6379", Warns: `names "secrets/", which was not found`,
 		Files: files{"application.yml": start + "optional:configtree:secrets/, optional:file:./more/*/\n"},
 	}, springtest.Service{
-		Name: "there", Refused: "or a folder",
+		Name: "there", Refused: "or a directory",
 		Files: files{"application.yml": start + "optional:configtree:secrets/\n", "secrets/spring.data.redis.database": "3"},
 	}, springtest.Service{
-		Name: "not optional", Refused: "or a folder", Files: files{"application.yml": start + "configtree:secrets/\n"},
+		Name: "not optional", Refused: "or a directory", Files: files{"application.yml": start + "configtree:secrets/\n"},
 	})
 }
 

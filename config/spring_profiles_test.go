@@ -21,8 +21,8 @@ func TestEachSpringProfileIsJudgedByItself(t *testing.T) {
 		"all are found":           {include, []string{"prod"}, nil},
 		"all are included":        {include + ",prod", nil, nil},
 		"a group without a file":  {"spring.profiles.group.live: common,prod", []string{"live"}, nil},
-		"none is named":           {include, nil, []string{"the settings for prod do not count"}},
-		"an unused default":       {include + "\nspring.profiles.default: prod", nil, []string{"the settings for prod do not count"}},
+		"none is named":           {include, nil, []string{"the settings for prod do not apply"}},
+		"an unused default":       {include + "\nspring.profiles.default: prod", nil, []string{"the settings for prod do not apply"}},
 		"beside an include":       {include, []string{"prdo"}, []string{`"prdo"`}},
 		"beside an active one":    {"", []string{"common", "prdo", "eu"}, []string{`"prdo"`, `"eu"`}},
 		"an include has no file":  {include + ",redis", []string{"prod"}, []string{`"redis"`}},
@@ -56,13 +56,13 @@ func TestEachSpringProfileIsJudgedByItself(t *testing.T) {
 
 var adviceByProfile = map[string]string{
 	"":    `, or with "default" if it has none`,
-	"prd": `; if "prd" is right, and has no settings, create the empty file "application-prd.yml"`,
+	"prd": `; if "prd" is correct and has no settings, create the empty file "application-prd.yml"`,
 }
 
 func TestMissingOrMistypedProfileIsRefusedIfAnotherProfileMeansOtherLocks(t *testing.T) {
 	const (
 		base, ofProd = "single a.test:6379", "single a.test:6379 database=3"
-		refused      = `the profile "prod" is not active, and may mean other servers or another database; ` +
+		refused      = `the profile "prod" is not active, and may specify different servers or a different database; ` +
 			`set FileOptions.Profiles with the Java service's profiles`
 		spring    = "spring.data.redis.host: a.test\n"
 		micronaut = "redisson.single-server-config.address: redis://a.test:6379\n"

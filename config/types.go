@@ -67,7 +67,7 @@ func (m ShardedSubscriptionMode) String() string {
 // MarshalText returns AUTO, ON or OFF. Other values are an error.
 func (m ShardedSubscriptionMode) MarshalText() ([]byte, error) {
 	if !m.valid() {
-		return nil, fmt.Errorf("config: %v is none of AUTO, ON, OFF", m)
+		return nil, fmt.Errorf("config: %v is not AUTO, ON or OFF", m)
 	}
 	return []byte(shardedNames[m]), nil
 }
@@ -81,7 +81,7 @@ func (m *ShardedSubscriptionMode) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("config: shardedSubscriptionMode is %q; allowed is AUTO, ON or OFF", clip.Text(string(text)))
+	return fmt.Errorf("config: shardedSubscriptionMode is %q; must be AUTO, ON or OFF", clip.Text(string(text)))
 }
 
 func (m ShardedSubscriptionMode) valid() bool { return m >= 0 && int(m) < len(shardedNames) }
@@ -142,7 +142,7 @@ func (s SyncedSlaves) String() string {
 	case s == SyncedSlavesOff:
 		return "off"
 	case s < 0:
-		return "at least a number below 1"
+		return "at least n, where n is less than 1"
 	default:
 		return "at least " + strconv.Itoa(int(s))
 	}

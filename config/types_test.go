@@ -26,7 +26,7 @@ func TestShardedSubscriptionModeReadsRedissonsWords(t *testing.T) {
 	got := config.ShardedSubscriptionAuto
 	require.NoError(t, got.UnmarshalText([]byte("Off")))
 	for _, text := range []string{"", "YES", "true", " ON"} {
-		require.ErrorContains(t, got.UnmarshalText([]byte(text)), "allowed is AUTO, ON or OFF")
+		require.ErrorContains(t, got.UnmarshalText([]byte(text)), "must be AUTO, ON or OFF")
 		require.Equal(t, config.ShardedSubscriptionOff, got, "a refused text changes nothing")
 	}
 	_, err := config.ShardedSubscriptionMode(3).MarshalText()
@@ -41,7 +41,7 @@ func TestSyncedSlavesSaysWhatItDemands(t *testing.T) {
 		config.SyncedSlavesAny:         {"any", 0},
 		config.SyncedSlavesOff:         {"off", 0},
 		config.SyncedSlavesAtLeast(3):  {"at least 3", 3},
-		config.SyncedSlavesAtLeast(-1): {"at least a number below 1", 0},
+		config.SyncedSlavesAtLeast(-1): {"at least n, where n is less than 1", 0},
 	} {
 		require.Equal(t, want.text, mode.String())
 		require.Equal(t, want.count, mode.Count())

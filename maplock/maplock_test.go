@@ -33,10 +33,10 @@ func TestInvalidKeyFailsEachCallAndTouchesNothing(t *testing.T) {
 	// A key that can't be encoded must not fall back on the lock with the name of its map.
 	held := redlatchtest.Hold(t, rlock.New(client, "carts"))
 	for why, k := range map[string]maplock.Key{
-		`"a\xff" is not valid UTF-8`: maplock.Of(client, "carts", codec.Kryo5, "a\xff"),
-		"Codec(0) is not a codec":    maplock.Of(client, "carts", 0, int64(1)),
-		"the name is empty":          maplock.Of(client, "", codec.String, "a"),
-		"allowed is 1 to 65536":      maplock.Of(client, strings.Repeat("m", config.MaxNameLength), codec.String, "a"),
+		`"a\xff" is not valid UTF-8`:  maplock.Of(client, "carts", codec.Kryo5, "a\xff"),
+		"Codec(0) is not a codec":     maplock.Of(client, "carts", 0, int64(1)),
+		"the name is empty":           maplock.Of(client, "", codec.String, "a"),
+		"must be between 1 and 65536": maplock.Of(client, strings.Repeat("m", config.MaxNameLength), codec.String, "a"),
 	} {
 		for _, l := range locksOf(k) {
 			_, lockErr := l.Lock(t.Context())

@@ -92,7 +92,7 @@ func TestConnectionStringIsRefusedWithAdviceAndNotShown(t *testing.T) {
 			} {
 				command, rest, _ := strings.Cut(line, " ")
 				stdout, stderr := exits(t, cli.ExitUsage, strings.Fields(command+" "+flags+" "+rest)...)
-				require.Contains(t, stderr, source+" is a connection string")
+				require.Contains(t, stderr, source+" is an Azure connection string")
 				require.Contains(t, stderr, "a URL such as rediss://:xxxxx@host:port")
 				require.Equal(t, 1, strings.Count(stderr, "\n"), stderr)
 				require.NotContains(t, stdout+stderr, "s3cret")

@@ -39,8 +39,8 @@ func TestDataLossFlags_AreRefusedByName(t *testing.T) {
 	server := redistest.Start(t)
 	for flags, words := range map[string]string{
 		"--token-idle-after 1h":               "--token-idle-after needs --kind fenced",
-		"--kind fenced --token-idle-after 1s": "--token-idle-after is 1s; allowed is 1m0s",
-		"--restart-delay -1s":                 "--restart-delay is -1s; allowed is",
+		"--kind fenced --token-idle-after 1s": "--token-idle-after is 1s; must be between 1m and",
+		"--restart-delay -1s":                 "--restart-delay is -1s; must be between",
 	} {
 		flags += " --redis " + server.URL()
 		for _, line := range []string{"acquire job --lease 1m " + flags, "run job " + flags + " -- true"} {

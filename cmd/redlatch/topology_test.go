@@ -156,7 +156,7 @@ func TestRedissonYAMLSaysTheLeaseAndWhatIsNotFollowed(t *testing.T) {
 		require.LessOrEqual(t, ttl, want.most)
 		require.NoError(t, c.in.Close())
 		require.Equal(t, 0, c.ends())
-		require.Equal(t, "redlatch: "+file+": line 5: loockWatchdogTimeout: is unknown and passed over; did you mean lockWatchdogTimeout?\n", c.errors.String())
+		require.Equal(t, "redlatch: "+file+": line 5: loockWatchdogTimeout: is unknown and is ignored; did you mean lockWatchdogTimeout?\n", c.errors.String())
 	}
 }
 
@@ -211,5 +211,5 @@ func TestUserWithoutAPasswordLogsInNobody(t *testing.T) {
 	address := "address: redis://" + redistest.Start(t).Addr()
 	code, _, stderr := here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "username: app"))
 	require.Equal(t, 0, code, stderr)
-	require.Contains(t, stderr, "the user has no effect")
+	require.Contains(t, stderr, "the user name is ignored")
 }

@@ -76,7 +76,7 @@ func (c counts) String() string {
 }
 
 func isUnchosen(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "is not active, and may mean other servers")
+	return err != nil && strings.Contains(err.Error(), "is not active, and may specify different servers")
 }
 
 // maxUnchosen is the percentage of services that may be refused for their profiles at first. Of

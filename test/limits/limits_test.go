@@ -84,8 +84,8 @@ func longestServices() map[string]springtest.Service {
 // costlyServices would need gigabytes or minutes without a limit. Refused has words of the error.
 func costlyServices() map[string]springtest.Service {
 	const (
-		work                   = "the limit of 160 MiB of work"
-		text, aliases, lookUps = work + ", mostly for the text", work + ", mostly for its keys and aliases", work + ", mostly for placeholders"
+		work                   = "the processing limit of 160 MiB"
+		text, aliases, lookUps = work + ", mostly because of the text", work + ", mostly because of its keys and aliases", work + ", mostly because of placeholders"
 		profiles               = "too many profiles; use at most 1000"
 	)
 	repeat := strings.Repeat
@@ -105,7 +105,7 @@ func costlyServices() map[string]springtest.Service {
 		"a variable": {Refused: lookUps, Env: []string{"V=" + repeat("v", 100_000)}, Files: files{
 			"redisson.yaml": redissonHead + repeat("# ${V}\n", 50_000),
 		}},
-		"profiles and imports": {Refused: work + ", mostly for imports", Files: files{
+		"profiles and imports": {Refused: work + ", mostly because of imports", Files: files{
 			"application.yml": springHead + "spring.profiles.active: " + numbered("p%d,", 900) + "\nspring.config.import: " + repeat("a.yml,", 900), "a.yml": "",
 		}},
 		"profiles and keys": {Refused: work, Files: flat(filled(inQuarkus+"quarkus.profile="+numbered("p%d,", 900)+"\n", "k%d=\n"))},
@@ -116,7 +116,7 @@ func costlyServices() map[string]springtest.Service {
 		"keys in braces":        {"a: {" + repeat("a,", 500_000) + "}\n", text},
 		"items":                 {"a:\n" + repeat("-\n", 500_000), text},
 		"wide merges":           {"b: &b {" + numbered("k%d,", 5000) + "}\nm: {<<: [" + repeat("*b,", 1000) + "]}\n", aliases},
-		"merges of itself":      {"a: &a {<<: [*a, *a, *a]}\n", "lead to themselves"},
+		"merges of itself":      {"a: &a {<<: [*a, *a, *a]}\n", "are circular"},
 		"merges of a long list": {"l: &l [" + values + "]\nm:\n" + repeat(" <<: *l\n", 1000), aliases},
 		"a long key":            {"b: &b {" + values + "}\n? " + repeat("k", 300_000) + "\n: *b\n", aliases},
 		"many aliases":          {"b: &b {" + numbered("k%d,", 2000) + "}\n" + numbered("k%d: *b\n", 2000), aliases},

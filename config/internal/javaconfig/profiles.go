@@ -24,7 +24,7 @@ func (r reading) doubtProfiles() {
 			wayOut += "; " + r.IfChosenIsRight
 		}
 		r.Doubt(javafile.Position{Key: "the profile " + javafile.Quote(profile)},
-			"is not active, and may mean other servers or another database", wayOut)
+			"is not active, and may specify different servers or a different database", wayOut)
 		return
 	}
 }
@@ -43,9 +43,9 @@ func (r reading) checkDefaultProfile() {
 	at := javafile.Position{Key: `the profile "default"`}
 	ifNamed := `if the java command itself names "default", also set ` + javafile.EnvName(r.ActiveKey) + "=default in the environment"
 	if r.ActiveBy.Key != "" {
-		r.Doubt(at, "means no profile, but "+r.ActiveBy.String()+" names one that may mean other servers or another database",
+		r.Doubt(at, "means that no profile is active, but "+r.ActiveBy.String()+" names a profile that may specify different servers or a different database",
 			r.input.Advise("Profiles", "set FileOptions.Profiles")+" with the Java service's profiles; "+ifNamed)
 	} else if !byName.Failed() {
-		r.Warn(at, "means no profile, and a profile of that name would have other settings; "+ifNamed)
+		r.Warn(at, "means that no profile is active, but a profile with that name would have different settings; "+ifNamed)
 	}
 }

@@ -24,11 +24,11 @@ const (
 )
 
 var purposes = [...]struct{ name, wayOut string }{
-	OnText:     {"the text of its files", "load a copy without the parts that are not about Redis"},
+	OnText:     {"the text of its files", "load a copy without the parts that are unrelated to Redis"},
 	OnKeys:     {"its keys and aliases", "remove aliases that contain other aliases, or that repeat large values"},
-	OnLookUps:  {"placeholders and lists", "write the values of Redis in the place of their placeholders, and shorten long lists"},
-	OnFiles:    {"imports and profiles", "load a copy that has the settings of Redis in one file"},
-	OnMessages: {"wrong and unknown keys", "check the path"},
+	OnLookUps:  {"placeholders and lists", "replace the placeholders in the Redis settings with their values, and shorten long lists"},
+	OnFiles:    {"imports and profiles", "load a copy with all the Redis settings in one file"},
+	OnMessages: {"invalid and unknown keys", "check the path"},
 }
 
 // Budget bounds the time and the memory of one load. Aliases, placeholders, profiles and imports
@@ -66,7 +66,7 @@ func (b *Budget) Spend(on Purpose, n, price int) {
 	b.spent[on] += work
 	if b.total += work; b.total > MaxWork {
 		most := purposes[slices.Index(b.spent[:], slices.Max(b.spent[:]))]
-		End(fmt.Sprintf("needs more than the limit of %d MiB of work, mostly for %s", MaxWork>>20, most.name), most.wayOut)
+		End(fmt.Sprintf("exceeds the processing limit of %d MiB, mostly because of %s", MaxWork>>20, most.name), most.wayOut)
 	}
 }
 

@@ -6,7 +6,7 @@ import "strings"
 // nothing, because such a string has a password. A "+" must be encoded, because Redisson reads it
 // as a space.
 const (
-	ConnectionString = "a connection string, as Azure shows it for .NET (not shown, it may hold a password)"
+	ConnectionString = "an Azure connection string for .NET (not shown because it may contain a password)"
 	URLInstead       = `a URL such as rediss://:password@host:port, with "%2F" for each "/" and "%2B" for each "+" in the password; ` +
 		"rediss stands for ssl=True"
 )

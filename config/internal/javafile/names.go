@@ -22,8 +22,8 @@ var toEnv = strings.NewReplacer(".", "_", "-", "_", "[", "_", "]", "")
 // NotSet returns the explanation for a placeholder that has no value.
 func NotSet(name string) Unknown {
 	return Unknown{
-		"needs ${" + name + "}, which is not set",
-		"set " + EnvName(name) + " in the environment to the value that the Java service has",
+		"requires ${" + name + "}, which is not set",
+		"set " + EnvName(name) + " in the environment to the value that the Java service uses",
 	}
 }
 
@@ -41,9 +41,9 @@ func UnknownIn(key, text string) Unknown {
 	}
 	switch {
 	case maven != "":
-		return Unknown{"has a value between two @, which Maven fills in", "load the file of the built service, from target/classes"}
+		return Unknown{"has an @…@ placeholder, which Maven fills in at build time", "load the built file from target/classes"}
 	case strings.ContainsRune(text, '\ufffd'):
-		return Unknown{"has characters that are not UTF-8", "save the file as UTF-8"}
+		return Unknown{"contains invalid UTF-8", "save the file as UTF-8"}
 	}
 	return Unknown{}
 }

@@ -41,7 +41,7 @@ func Read(text string, r *redissonyaml.Reader) {
 	in := files.Start()
 	active := files.ProfilesFor(environments, in.ValueOf(environments))
 	if p := in.Get("micronaut.config.files"); p.Text != "" {
-		r.Refuse(p.Position, "names further files of the Java service", "load the one with the settings of Redis, in an environment without this variable")
+		r.Refuse(p.Position, "names additional files for the Java service", "unset this variable, and load the file that contains the Redis settings")
 	}
 	if _, usual := properties.Application(r.Path); !usual {
 		in.Files = files.Documents(r.Path, "")
@@ -74,7 +74,7 @@ func load(files properties.Files, environment string) (all []*properties.Documen
 		path := filepath.Join(filepath.Dir(files.Path), strings.TrimSuffix("application-"+environment, "-")+extension)
 		docs := files.Documents(path, "")
 		if hasRedisson(files, docs) && hasRedisson(files, all) {
-			files.FailIn(path, javafile.FileFault("has keys of Redisson, as has a file of the same name", "keep them in one of the two"))
+			files.FailIn(path, javafile.FileFault("contains Redisson keys, and so does another file with the same name", "keep them in only one of the files"))
 		}
 		all = append(all, docs...)
 	}
@@ -88,8 +88,8 @@ func hasRedisson(files properties.Files, docs []*properties.Document) bool {
 func checkDeducedEnvironments(files properties.Files, active []string) {
 	for _, environment := range deducedEnvironments {
 		if !slices.Contains(active, environment) && hasRedisson(files, load(files, environment)) {
-			files.FailIn("application-"+environment, javafile.FileFault("counts if Micronaut finds that it runs there",
-				"if it does, name "+environment+" first in MICRONAUT_ENVIRONMENTS or the profiles; else remove the file"))
+			files.FailIn("application-"+environment, javafile.FileFault("applies if Micronaut detects that environment",
+				"if it does, list "+environment+" first in MICRONAUT_ENVIRONMENTS or in the profiles; otherwise remove the file"))
 		}
 	}
 }
@@ -98,7 +98,7 @@ func checkDeducedEnvironments(files properties.Files, active []string) {
 // properties resolves.
 func normalisePlaceholders(p *properties.Property) {
 	if fallbackChain.MatchString(p.Text) {
-		p.Unknown = javafile.Unknown{What: "has a placeholder with a second colon", WayOut: "put backticks around a default that has one"}
+		p.Unknown = javafile.Unknown{What: "has a placeholder with a second colon", WayOut: "put backticks around a default value that contains a colon"}
 	}
 	p.Text = quotedDefault.ReplaceAllString(p.Text, "$1$2}")
 }

@@ -174,16 +174,16 @@ func (f Files) NoteUnchosen(chosen, known []string, confirm func(profile string)
 	}
 	f.Unchosen = known
 	if len(chosen) > 0 {
-		f.IfChosenIsRight = "if " + javafile.Quote(chosen[0]) + " is right, and has no settings, " + confirm(chosen[0])
+		f.IfChosenIsRight = "if " + javafile.Quote(chosen[0]) + " is correct and has no settings, " + confirm(chosen[0])
 	}
 }
 
 // CreateEmpty returns the advice to give a profile an empty file. name is the base name of the
 // service's files, such as "application".
 func (f Files) CreateEmpty(name, profile string) string {
-	return "create the empty file " + javafile.Quote(name+"-"+profile+filepath.Ext(f.Path)) + " beside this one"
+	return "create the empty file " + javafile.Quote(name+"-"+profile+filepath.Ext(f.Path)) + " next to this one"
 }
 
 // MoveAway is the advice in Report.IfNoOwnFile for a framework that has no option to say which code
 // creates the Redisson client.
-const MoveAway = "move that file to another folder"
+const MoveAway = "move that file to another directory"

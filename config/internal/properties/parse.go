@@ -42,7 +42,7 @@ func Parse(text, file string, budget *javafile.Budget) []*Document {
 			p := parseProperty(line, at)
 			if marked && at.Line == 1 {
 				p.Unknown = javafile.Unknown{
-					What:   "comes after a byte order mark, which Spring takes for a part of the key",
+					What:   "follows a byte order mark, which Spring treats as part of the key",
 					WayOut: "save the file without the mark",
 				}
 			}
@@ -88,7 +88,7 @@ func parseProperty(line string, at javafile.Position) Property {
 		p.Unknown = javafile.Unknown{What: `has a \u without four hexadecimal digits`, WayOut: `write \\ for a backslash`}
 	case strings.ContainsFunc(rest, func(r rune) bool { return r >= utf8.RuneSelf }):
 		p.Unknown = javafile.Unknown{
-			What:   "has characters outside ASCII, which Java may read as ISO 8859-1",
+			What:   "has non-ASCII characters, which Java may read as ISO 8859-1",
 			WayOut: `write them as \uXXXX`,
 		}
 	}

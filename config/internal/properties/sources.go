@@ -92,7 +92,7 @@ func LookUp(name string, in ...Source) (Property, bool) {
 		for _, other := range found[1:] {
 			if other.Text != p.Text {
 				p.Unknown = javafile.Unknown{
-					What:   "has another value than " + other.String() + ", which is the same key to Spring",
+					What:   "has a different value from " + other.String() + ", which Spring treats as the same key",
 					WayOut: "remove one of them",
 				}
 			}
@@ -147,13 +147,13 @@ func (r *resolver) resolve(text string, depth int) string {
 		switch {
 		case strings.HasSuffix(text[:start], `\`):
 			r.Unknown = javafile.Unknown{
-				What:   `has a backslash before "${", which releases of Spring read differently`,
+				What:   `has a backslash before "${", which Spring releases interpret differently`,
 				WayOut: "write the value without it",
 			}
 		case depth > javafile.MaxDepth:
 			r.Unknown = javafile.Unknown{
-				What:   fmt.Sprintf("has placeholders that lead to themselves, or through more than %d others", javafile.MaxDepth),
-				WayOut: "write the value in their place",
+				What:   fmt.Sprintf("has placeholders that are circular or nested more than %d levels deep", javafile.MaxDepth),
+				WayOut: "replace them with the value",
 			}
 		default:
 			done.WriteString(text[:start])
@@ -171,18 +171,18 @@ func (r *resolver) replace(name, byDefault string, depth int) string {
 	switch {
 	case strings.HasSuffix(name, `\`) && byDefault != "", strings.Contains(name, ":"), r.isKey(name, byDefault):
 		r.Unknown = javafile.Unknown{
-			What:   "has a placeholder whose colon may belong to the name of a key",
-			WayOut: "write the value in the place of the placeholder",
+			What:   "has a placeholder whose colon may be part of a key name",
+			WayOut: "replace the placeholder with its value",
 		}
 		return ""
 	case !found && strings.Count(name, ".")+strings.Count(name, "[") > javafile.MaxDepth: // ParseYAML leaves such keys out
 		r.Unknown = javafile.Unknown{
-			What:   fmt.Sprintf("needs a key that is more than %d levels deep", javafile.MaxDepth),
-			WayOut: "write the value in the place of the placeholder",
+			What:   fmt.Sprintf("requires a key that is more than %d levels deep", javafile.MaxDepth),
+			WayOut: "replace the placeholder with its value",
 		}
 		return ""
 	case found && !p.Known():
-		r.Unknown = javafile.Unknown{What: "needs " + p.String() + ", which " + p.Unknown.What, WayOut: p.Unknown.WayOut}
+		r.Unknown = javafile.Unknown{What: "requires " + p.String() + ", which " + p.Unknown.What, WayOut: p.Unknown.WayOut}
 		return ""
 	case found:
 		return r.resolve(p.Text, depth)

@@ -40,8 +40,8 @@ func (f Files) DoubtText(source, text string, keys []string) {
 	for _, key := range keys {
 		f.Spend(javafile.OnLookUps, len(key), 20)
 		if !slices.ContainsFunc(strings.Split(strings.ToLower(javafile.Underscored(key)), "_"), lacks) {
-			f.Doubt(javafile.Position{Key: source}, "is not read here, and may change the settings of Redis",
-				"move what it says about them to the application file, or to single variables")
+			f.Doubt(javafile.Position{Key: source}, "is not read here, and may change the Redis settings",
+				"move those settings to the application file, or to individual variables")
 		}
 	}
 }
@@ -61,8 +61,8 @@ func (f Files) DoubtFile(path string, keys []string) {
 func (f Files) DoubtKeys(in *Sources, keys ...string) {
 	for _, key := range keys {
 		if all := in.ValueOf(key); len(all) > 0 && !strings.EqualFold(all[0].Text, "false") {
-			f.Doubt(all[0].Position, "changes where the service gets its settings from, which is not followed here",
-				"load a copy without it that has the final settings of Redis")
+			f.Doubt(all[0].Position, "changes where the service loads its settings from, which Redlatch does not support",
+				"load a copy that omits it and contains the final Redis settings")
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (f Files) DoubtSpellings(in *Sources, prefix string) {
 		usual := javafile.EnvName(prefix + name)
 		for _, p := range in.findInEnv(prefix + name) {
 			if javafile.EnvName(p.Key[1:]) != usual {
-				f.Doubt(p.Position, "is spelt as for Spring, so this service may ignore it", "name it "+usual+", or remove it")
+				f.Doubt(p.Position, "uses Spring's spelling, so this service may ignore it", "rename it to "+usual+", or remove it")
 			}
 		}
 	}

@@ -23,10 +23,10 @@ func doubt(files properties.Files, in *properties.Sources, profiles []string) {
 	deciding, names := in.Deciding(prefix)
 	for _, p := range deciding {
 		if strings.Contains(p.Text, "$$") {
-			files.Doubt(p.Position, "has two dollar signs, of which Quarkus makes one", "load a copy with the value that is meant")
+			files.Doubt(p.Position, "has two dollar signs, which Quarkus collapses into one", "load a copy with the intended value")
 		}
 		if p.Renumbered {
-			files.Doubt(p.Position, "is read as a number here, while Quarkus keeps its digits", "put it in quotes")
+			files.Doubt(p.Position, "is read as a number here, but Quarkus keeps the digits as written", "put it in quotes")
 		}
 	}
 	if files.Path == "" {

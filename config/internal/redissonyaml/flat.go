@@ -83,7 +83,7 @@ func flatValue(name string, list []properties.Property, in *properties.Sources) 
 		}
 		v = yamltree.List(p.Position, items)
 	case name == "codec" && !yamltree.IsClass(p.Text):
-		v.Class = "(not known)"
+		v.Class = "(unknown)"
 	// Only codecs and Redisson's default classes are recognised. Other classes may need fields, such
 	// as a mapper's prefix.
 	case name == "codec", yamltree.IsClass(p.Text) && strings.HasPrefix(p.Text, "org.redisson.") && strings.Contains(p.Text, ".Default"):
@@ -105,8 +105,8 @@ func (r *Reader) checkVariables(prefix string, names []string, in *properties.So
 		}
 		matters := rest == "namemapper" || rest == "codec" || strings.Contains(rest, "serverconfig") || strings.Contains(rest, "serversconfig")
 		if matters && (before != "" || !slices.ContainsFunc(names, func(name string) bool { return plain(name) == rest })) {
-			r.Refuse(in.Env[variable][0].Position, "overrides no key of the files, so it is not known what Java makes of it",
-				"write the key into the file, or remove the variable")
+			r.Refuse(in.Env[variable][0].Position, "does not override any key in the files, so its effect in Java is unknown",
+				"add the key to the file, or remove the variable")
 		}
 	}
 }
@@ -119,8 +119,8 @@ func (r *Reader) doubtLogInVariables(prefix string, names []string, in *properti
 		variable := javafile.EnvName(prefix + name)
 		used := slices.ContainsFunc(placeholders, func(p string) bool { return javafile.EnvName(p) == variable })
 		if set := in.Env[variable]; len(set) > 0 && !used && !slices.Contains(names, name) {
-			r.Doubt(set[0].Position, "overrides no key of the files, so it is ignored here, but Java may log in with it",
-				"write the key into the file, or remove the variable")
+			r.Doubt(set[0].Position, "does not override any key in the files, so it is ignored here, but Java may log in with it",
+				"add the key to the file, or remove the variable")
 		}
 	}
 }

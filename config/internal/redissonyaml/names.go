@@ -23,7 +23,7 @@ func (r *Reader) readNameMapper(v yamltree.Value) {
 		r.File.NameMapper = NameMapper{at: v.Position}
 		for _, entry := range r.tree.Entries(v) {
 			if entry.Name != "prefix" {
-				r.Refuse(v.Position, "has another key than prefix", "PrefixNameMapper has only that one")
+				r.Refuse(v.Position, "has a key other than prefix", "PrefixNameMapper supports only that key")
 				continue
 			}
 			r.File.NameMapper.Prefix, _ = r.text(entry)
@@ -37,8 +37,8 @@ func (r *Reader) readNameMapper(v yamltree.Value) {
 
 // UnknownMapper records that the Java service uses a name mapper that Go cannot reproduce.
 func (r *Reader) UnknownMapper(at javafile.Position, what string) {
-	advice := r.Advise("NameMapper", "set Config.NameMapper to a function that gives the same names, "+
-		"such as config.PrefixMapper, or to config.Unmapped if the program uses the names in Redis")
+	advice := r.Advise("NameMapper", "set Config.NameMapper to a function that returns the same names, "+
+		"such as config.PrefixMapper, or to config.Unmapped if the program already uses the names as they appear in Redis")
 	r.File.NameMapper = NameMapper{at: at, Unknown: &javafile.Fault{Field: at.String(), Value: what, Allowed: advice, Sentence: true}}
 }
 

@@ -98,7 +98,7 @@ func (r *Reader) unwrap(root yamltree.Value) yamltree.Value {
 	entries := r.tree.Entries(root)
 	for _, v := range entries {
 		if v.Name == "redisson" && len(r.tree.Entries(v)) > 0 && !slices.ContainsFunc(entries, isSection) {
-			r.Warn(v.Position, "is no key of a redisson.yaml, and Redisson itself refuses it; what is below it is read here")
+			r.Warn(v.Position, "is not a redisson.yaml key, and Redisson itself rejects it; Redlatch reads the keys nested under it")
 			return v
 		}
 	}
@@ -138,12 +138,12 @@ func (r *Reader) readConfig(root yamltree.Value) {
 // And Redisson does not accept a default that is empty or contains ":-".
 func (r *Reader) warnOfDefaults() {
 	for _, name := range slices.Sorted(maps.Keys(r.dotted)) {
-		r.Warn(javafile.Position{Key: "${" + name + "}"}, "has its default here; if the Java service is started with -D"+name+
-			", set a variable of that name in the environment, too")
+		r.Warn(javafile.Position{Key: "${" + name + "}"}, "falls back to its default here; if the Java service is started with -D"+name+
+			", also set an environment variable with that name")
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.oddDefault)) {
 		r.Warn(javafile.Position{Key: "${" + name + "}"},
-			`has its default here, but Redisson keeps the variable as it is if the default is empty or has a ":-"`)
+			`falls back to its default here, but Redisson leaves the variable unexpanded if the default is empty or contains ":-"`)
 	}
 }
 
@@ -163,7 +163,7 @@ func (r *Reader) findSection(entries []yamltree.Value) (yamltree.Value, bool) {
 	}
 	problem := "has " + strings.Join(names, " and ")
 	if len(found) == 0 {
-		problem = "has no section that says where the servers are" + r.sectionHint(entries)
+		problem = "has no section that specifies the servers" + r.sectionHint(entries)
 	}
 	r.FailIn(r.tree.Path, javafile.FileFault(problem, "it needs exactly one of singleServerConfig, clusterServersConfig, "+
 		"sentinelServersConfig, masterSlaveServersConfig and replicatedServersConfig"))
@@ -209,7 +209,7 @@ func (r *Reader) readAll(here place, entries []yamltree.Value) {
 	last := map[string]int{}
 	for i, v := range entries {
 		if before, twice := last[v.Name]; twice && overlap(entries[before].Key, v.Key) {
-			r.Warn(v.Position, fmt.Sprintf("is there twice; this one counts, not the one on line %d", entries[before].Line))
+			r.Warn(v.Position, fmt.Sprintf("appears twice; this one overrides the one on line %d", entries[before].Line))
 		}
 		last[v.Name] = i
 	}
@@ -221,7 +221,7 @@ func (r *Reader) readAll(here place, entries []yamltree.Value) {
 		switch {
 		case isUnspacedSetting(here, v):
 			v.Key, _, _ = strings.Cut(v.Key, ":") // the rest may be a password
-			r.Refuse(v.Position, "has no space after its colon, so it is no setting in YAML", "add the space")
+			r.Refuse(v.Position, "has no space after its colon, so YAML does not treat it as a setting", "add the space")
 		case !known || k.where&here == 0:
 			r.warnUnknown(here, v)
 		case k.read != nil && !v.Null():
@@ -243,13 +243,13 @@ func (r *Reader) warnUnknown(here place, v yamltree.Value) {
 	near := r.nearestKey(here, v.Name)
 	switch elsewhere, known := keys[v.Name]; {
 	case known:
-		r.Warn(v.Position, "has no meaning here and is passed over; its place is "+elsewhere.where.String())
+		r.Warn(v.Position, "has no meaning here and is ignored; valid locations: "+elsewhere.where.String())
 	case near != "":
-		r.Warn(v.Position, "is unknown and passed over; did you mean "+near+"?")
+		r.Warn(v.Position, "is unknown and is ignored; did you mean "+near+"?")
 	case v.InBraces || !plainKey.MatchString(v.Name):
-		r.Warn(javafile.Position{Line: v.Line, File: v.File}, "an unknown key is passed over (not shown, it may be part of a password)")
+		r.Warn(javafile.Position{Line: v.Line, File: v.File}, "an unknown key is ignored (not shown because it may be part of a password)")
 	default:
-		r.Warn(v.Position, "is unknown and passed over")
+		r.Warn(v.Position, "is unknown and is ignored")
 	}
 }
 

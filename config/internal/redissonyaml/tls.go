@@ -68,5 +68,5 @@ func (r *Reader) readProtocols(v yamltree.Value) {
 // WarnOfCertificates records a warning that Go cannot load the certificates that p names. The
 // warning is shown only if the connections use TLS.
 func (r *Reader) WarnOfCertificates(p properties.Property) {
-	tlsOnly("names certificates of the Java service", "TLS.RootCAs", "set them in Config.TLS")(r, p.Value())
+	tlsOnly("names the Java service's certificates", "TLS.RootCAs", "set them in Config.TLS")(r, p.Value())
 }

@@ -21,7 +21,7 @@ import (
 func (r *Reader) text(v yamltree.Value) (string, bool) {
 	text, ok := v.Scalar()
 	if !ok {
-		r.Wrong(v.Position, "a mapping or a list", "one value")
+		r.Wrong(v.Position, "a mapping or a list", "a single value")
 		return "", false
 	}
 	r.Spend(javafile.OnLookUps, 20+len(text), 20+len(r.missing))
@@ -39,8 +39,8 @@ func (r *Reader) text(v yamltree.Value) (string, bool) {
 	}
 	if m := springVariable.FindStringSubmatch(p.Text); m != nil && p.Known() && r.placeholders == nil {
 		if !r.springForm { // one message is enough
-			r.Refuse(v.Position, "has ${"+m[1]+":…}, which is the form of Spring",
-				"write ${"+m[1]+":-default}, because Redisson needs \":-\" before each default in this file")
+			r.Refuse(v.Position, "has ${"+m[1]+":…}, which is Spring syntax",
+				"write ${"+m[1]+":-default}, because Redisson requires \":-\" before each default in this file")
 		}
 		r.springForm = true
 		return "", false
@@ -62,7 +62,7 @@ func (r *Reader) unknownIn(p properties.Property) javafile.Unknown {
 	for _, m := range variable.FindAllStringSubmatch(p.Text, -1) {
 		if r.tree.Unset[m[1]] {
 			return javafile.Unknown{
-				What:   "needs ${" + m[1] + "}, which is not set",
+				What:   "requires ${" + m[1] + "}, which is not set",
 				WayOut: "set it in the environment, or write ${" + m[1] + ":-default}",
 			}
 		}
@@ -77,7 +77,7 @@ func (r *Reader) unknownIn(p properties.Property) javafile.Unknown {
 // read after the servers' section, such as singleServerConfig, so they win, as in Redisson 4.
 func set[T any](r *Reader, s *Setting[T], v yamltree.Value, to T) {
 	if s.Key != "" {
-		r.Warn(v.Position, fmt.Sprintf("counts, and not %s, as in Redisson 4", s.Position))
+		r.Warn(v.Position, fmt.Sprintf("overrides %s, as in Redisson 4", s.Position))
 	}
 	*s = Setting[T]{v.Position, to}
 }
@@ -150,7 +150,7 @@ func (r *Reader) millis(v yamltree.Value, low int64, into *Setting[time.Duration
 	switch n, ok := r.integer(v, " of milliseconds", low, maxMillis); {
 	case !ok:
 	case n == 0:
-		r.Warn(v.Position, "0 is passed over, and the default is used")
+		r.Warn(v.Position, "0 is ignored, and the default is used")
 	default:
 		set(r, into, v, time.Duration(n)*time.Millisecond)
 	}
@@ -167,7 +167,7 @@ func (r *Reader) readFairLockWaitTimeout(v yamltree.Value) {
 		return
 	}
 	if n < shortestQueueTime {
-		r.Warn(v.Position, fmt.Sprintf("%d is too short, and %d is used; set at least that in all services that share a fair lock",
+		r.Warn(v.Position, fmt.Sprintf("%d is too short, so %d is used; set at least that value in all services that share a fair lock",
 			n, shortestQueueTime))
 	}
 	set(r, &r.File.FairLockWaitTimeout, v, time.Duration(max(n, shortestQueueTime))*time.Millisecond)
@@ -176,11 +176,11 @@ func (r *Reader) readFairLockWaitTimeout(v yamltree.Value) {
 // integer reads a whole number in the notations of YAML 1.1, as Redisson does: 5_000, 0x10, and 010
 // for eight.
 func (r *Reader) integer(v yamltree.Value, unit string, low, high int64) (int64, bool) {
-	allowed := fmt.Sprintf("a whole number%s from %d to %d", unit, low, high)
+	allowed := fmt.Sprintf("a whole number%s between %d and %d", unit, low, high)
 	text, _ := r.text(v)
 	if text == "" {
 		if v.Empty() {
-			r.Wrong(v.Position, "empty", allowed+", or no such line")
+			r.Wrong(v.Position, "empty", allowed+", or omitted")
 		}
 		return 0, false
 	}
@@ -219,13 +219,13 @@ func flag(of func(*File) *Setting[bool]) func(*Reader, yamltree.Value) {
 func (r *Reader) readCommandMapper(v yamltree.Value) {
 	if v.ClassName() != "DefaultCommandMapper" && !v.Absent() {
 		r.warnClass(v, "commands that are renamed on the server cannot be used from Go: EVAL, EVALSHA, PUBLISH and "+
-			"the others must be there by their names")
+			"the others must be available under their original names")
 	}
 }
 
 func (r *Reader) readCredentialsResolver(v yamltree.Value) {
 	if v.ClassName() != "DefaultCredentialsResolver" && !v.Absent() {
-		r.warnClass(v, r.Advise("Credentials", "set Config.Credentials to a function that returns the same log-in"))
+		r.warnClass(v, r.Advise("Credentials", "set Config.Credentials to a function that returns the same credentials"))
 		r.File.HiddenLogIn = true
 	}
 }
@@ -260,7 +260,7 @@ func (r *Reader) readAddresses(v yamltree.Value) {
 	items, ok := r.tree.Items(v)
 	if !ok && !v.Empty() {
 		r.addressed[v.Name] = true
-		r.Refuse(v.Position, "is not a list", `write each address on a line of its own, after "- "`)
+		r.Refuse(v.Position, "is not a list", `put each address on its own line, after "- "`)
 	}
 	for _, item := range items {
 		item.Name = v.Name
@@ -280,7 +280,7 @@ func (r *Reader) readDNSMonitoringInterval(v yamltree.Value) {
 	switch n, ok := r.integer(v, " of milliseconds", -1, maxMillis); {
 	case !ok:
 	case n == 0:
-		r.Warn(v.Position, "0 is passed over, and the default is used; set -1 to turn the monitoring off")
+		r.Warn(v.Position, "0 is ignored, and the default is used; use -1 to disable monitoring")
 	default:
 		set(r, &r.File.DNSMonitoringInterval, v, time.Duration(n)*time.Millisecond)
 	}
@@ -309,7 +309,7 @@ func (r *Reader) readRetryDelay(v yamltree.Value) {
 	delay, known := defaultDelays[class]
 	if !known {
 		if !v.Absent() {
-			r.warnClass(v, r.Advise("RetryDelay", "set Config.RetryDelay; until then it is the default"))
+			r.warnClass(v, r.Advise("RetryDelay", "set Config.RetryDelay; until then, the default applies"))
 		}
 		return
 	}
@@ -318,7 +318,7 @@ func (r *Reader) readRetryDelay(v yamltree.Value) {
 		text, given := r.text(entry)
 		d, ok := ISODuration(text)
 		if given && !ok {
-			r.Wrong(entry.Position, javafile.Quote(text), "a duration of ISO 8601 such as PT1.5S")
+			r.Wrong(entry.Position, javafile.Quote(text), "an ISO 8601 duration such as PT1.5S")
 			return
 		}
 		parts[entry.Name] = max(d, time.Millisecond)
@@ -330,7 +330,7 @@ func (r *Reader) readRetryDelay(v yamltree.Value) {
 			low, high, needed = parts["delay"], parts["delay"], "delay"
 		}
 		if low == 0 || high == 0 {
-			r.Refuse(v.Position, "lacks a time", "give it "+needed+", such as PT1S")
+			r.Refuse(v.Position, "is missing a duration", "set "+needed+" to a value such as PT1S")
 			return
 		}
 		delay = Delay{min(low, high), high}
@@ -366,7 +366,7 @@ func (r *Reader) readNATMapper(v yamltree.Value) {
 	case "DefaultNatMapper":
 	default:
 		if !v.Absent() {
-			r.warnClass(v, r.Advise("NATMapper", "set Config.NATMapper to a function that gives the same addresses"))
+			r.warnClass(v, r.Advise("NATMapper", "set Config.NATMapper to a function that returns the same addresses"))
 		}
 	}
 }
@@ -375,15 +375,15 @@ func (r *Reader) readNATMapper(v yamltree.Value) {
 func (r *Reader) readNATMap(v yamltree.Value) { r.readNATTable(v, false) }
 
 func (r *Reader) readNATTable(v yamltree.Value, hostsOnly bool) {
-	valid, form := isHostPort, "host:port for each host:port"
+	valid, form := isHostPort, "each host:port to a host:port"
 	if hostsOnly {
-		valid, form = isHost, "a host for each host"
+		valid, form = isHost, "each host to a host"
 	}
 	table := map[string]string{}
 	for _, entry := range r.tree.Entries(v) {
 		to, given := r.text(entry)
 		if !given || !valid(entry.Name) || !valid(to) {
-			r.Refuse(v.Position, "has a wrong entry on line "+strconv.Itoa(entry.Line), "write "+form)
+			r.Refuse(v.Position, "has an invalid entry on line "+strconv.Itoa(entry.Line), "map "+form)
 			return
 		}
 		table[entry.Name] = to

@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/config/internal/properties"
 )
 
-const onlyWithBootstrap = "counts only if the Java service reads bootstrap files"
+const onlyWithBootstrap = "applies only if the Java service reads bootstrap files"
 
 // checkBootstrap adds a fault if a bootstrap.yml would change the Redis settings. Spring reads that
 // file only with certain Spring Cloud libraries, so Go cannot know whether the file applies.
@@ -27,7 +27,7 @@ func (r *service) checkBootstrap(f fileSet, inactive []string) {
 	}
 	for _, d := range docs {
 		if p := with.Words(listIn(d, "spring.config.import")); len(p) > 0 && r.Fetched == "" {
-			r.Doubt(p[0].Position, onlyWithBootstrap+", and may change the settings of Redis", "move the import to the application's file")
+			r.Doubt(p[0].Position, onlyWithBootstrap+", and may change the Redis settings", "move the import to the application file")
 		}
 	}
 	active := with.ValueOf(activeProfiles)
@@ -122,7 +122,7 @@ func (r *service) checkBootstrapServers(with *properties.Sources) {
 				what = "has a placeholder whose value " + what
 			}
 			r.Refuse(slices.Concat(a, b)[0].Position, what,
-				"set "+javafile.EnvName(prefix+key)+" in the environment to the value that the Java service has")
+				"set "+javafile.EnvName(prefix+key)+" in the environment to the value that the Java service uses")
 		}
 	}
 }

@@ -102,8 +102,8 @@ func (r *service) findFileSet() (f fileSet, access string) {
 		switch {
 		case p.Text == "":
 		case r.Path == "" || !r.IsLoaded(place):
-			r.Refuse(p.Position, "names further files of the Java service",
-				"load the one with the settings of Redis, in an environment without this variable")
+			r.Refuse(p.Position, "names additional files for the Java service",
+				"unset this variable, and load the file that contains the Redis settings")
 		case access != "": // an earlier key already names the main file
 		case key == "spring.config.location":
 			f, access = alone, accessOf("file:"+place)
@@ -122,7 +122,7 @@ func (r *service) findFileSet() (f fileSet, access string) {
 	if own, named := fileSetOf(r.Path, properties.Texts(names)...); named {
 		return own, ""
 	}
-	r.Doubt(names[0].Position, "has not the name of this file, so Spring reads others", "load the file of that name, or remove the variable")
+	r.Doubt(names[0].Position, "does not match this file's name, so Spring reads other files", "load the file with that name, or remove the variable")
 	return f, ""
 }
 
@@ -135,8 +135,8 @@ func (r *service) checkAdditionalFile(p properties.Property, alone fileSet) {
 	for _, profile := range append(usual.profiles(r.Budget), "") {
 		for _, path := range usual.paths(profile) {
 			if r.IsFile(path) && !r.IsLoaded(path) && !slices.Contains(alone.paths(profile), path) {
-				r.Doubt(p.Position, "adds this file to others, and "+path+" may be one of them or not",
-					"load a copy that has all settings of Redis, alone in a folder")
+				r.Doubt(p.Position, "loads this file in addition to others, which may or may not include "+path,
+					"put a copy with all the Redis settings in its own directory, and load that copy")
 				return
 			}
 		}

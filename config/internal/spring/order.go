@@ -140,7 +140,7 @@ func (r *service) loadOnce(file resource, profileSpecific bool) (nodes []*node) 
 	if access, before := r.loaded[whole]; before {
 		if cmp.Or(access, classPath) != cmp.Or(file.access, classPath) {
 			r.Doubt(cmp.Or(file.importedBy, javafile.Position{Key: "spring.config.import"}),
-				"leads to "+file.path+" in two ways, so Spring may read it once or twice", "import it once, or always in the same way")
+				"imports "+file.path+" in two ways, so Spring may read it once or twice", "import it once, or always in the same way")
 		}
 		return nil
 	}

@@ -18,7 +18,7 @@ func (r *starter) readOwnKeys() {
 	at := javafile.Position{Key: "the property prefix"}
 	stem := properties.Hyphenated(strings.TrimSuffix(r.PropertyPrefix, "."))
 	if !prefixForm.MatchString(stem) {
-		r.Wrong(at, javafile.Quote(r.PropertyPrefix), "the beginning of a key, such as app.redis")
+		r.Wrong(at, javafile.Quote(r.PropertyPrefix), "a key prefix such as app.redis")
 		return
 	}
 	if !strings.HasSuffix(stem, "-") {
@@ -33,8 +33,8 @@ func (r *starter) readOwnKeys() {
 	case redissonyaml.HasFlat(stem, r.sources):
 		r.redisson.ReadFlat(stem, r.sources)
 	default:
-		r.Refuse(at, javafile.Quote(r.PropertyPrefix)+" has no address, url, host or nodes below it",
-			"check its spelling; if the service takes the server from another key, set "+javafile.EnvName(stem+"address")+" in the environment")
+		r.Refuse(at, javafile.Quote(r.PropertyPrefix)+" has no address, url, host or nodes under it",
+			"check its spelling; if the service reads the server address from another key, set "+javafile.EnvName(stem+"address")+" in the environment")
 	}
 }
 
@@ -48,8 +48,8 @@ func (r *starter) readOwnServers(stem string, k ownKeys) {
 		return
 	}
 	if k.conflicting.Key != "" {
-		r.Refuse(k.conflicting.Position, "names other servers than "+first.String(),
-			"remove the one that the Java service ignores, or set its variable to nothing in the environment")
+		r.Refuse(k.conflicting.Position, "names different servers from "+first.String(),
+			"remove the one that the Java service ignores, or set its environment variable to an empty value")
 	}
 	if r.Failed() {
 		return
@@ -61,7 +61,7 @@ func (r *starter) readOwnServers(stem string, k ownKeys) {
 		case k.database.Key == "" && strings.HasPrefix(k.name, "ur"):
 			k.database = properties.Property{Position: p.Position, Text: n}
 		case n != cmp.Or(strings.TrimSpace(k.database.Text), "0"):
-			r.Refuse(p.Position, "has a database after its port, which the service's code may follow or not",
+			r.Refuse(p.Position, "has a database after its port, which the service's code may or may not use",
 				"set "+javafile.EnvName(stem+"database")+" to that number, or remove it from the address")
 		}
 		m := addressForm.FindStringSubmatch(p.Text)
@@ -100,7 +100,7 @@ func (r *starter) ownKind(stem string, k ownKeys) string {
 	case kind == "" && (k.name == "cluster.nodes" || strings.EqualFold(r.setting(stem+"cluster").Text, "true")):
 		return cluster
 	case len(k.addresses) > 1, strings.Contains(k.name, "node"), strings.HasPrefix(k.name, "sentinel"):
-		r.Refuse(k.addresses[0].Position, "is a list of servers, and no key says how they work together",
+		r.Refuse(k.addresses[0].Position, "is a list of servers, but no key specifies their topology",
 			"set "+javafile.EnvName(stem+"mode")+" to cluster or sentinel in the environment")
 	}
 	return single

@@ -29,7 +29,7 @@ func releaseOf(text string, report *javafile.Report) release {
 		r = release(100*major + minor)
 	}
 	if text != "" && r < boot24 {
-		report.Wrong(javafile.Position{Key: "the release of Spring Boot"}, javafile.Quote(text), "one from 2.4 on, such as 2.7 or 3.5.16")
+		report.Wrong(javafile.Position{Key: "the Spring Boot release"}, javafile.Quote(text), "2.4 or later, such as 2.7 or 3.5.16")
 	}
 	return r
 }
@@ -38,5 +38,5 @@ func releaseOf(text string, report *javafile.Report) release {
 func (r release) before(other release) bool { return r != 0 && r < other }
 
 func (r *starter) adviseRelease() string {
-	return r.Advise("SpringBoot", "name the release in FileOptions.SpringBoot")
+	return r.Advise("SpringBoot", "specify the release in FileOptions.SpringBoot")
 }

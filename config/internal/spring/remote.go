@@ -37,11 +37,11 @@ func isOff(in *properties.Sources, key string) bool {
 	return p.Known() && strings.EqualFold(strings.TrimSpace(p.Text), "false")
 }
 
-const takesFromServer = "takes settings from a server, which may change those of Redis"
+const takesFromServer = "loads settings from a server, which may change the Redis settings"
 
 func (r *service) adviseFetching(key string) string {
-	return "if it has none for Redis, set " + javafile.EnvName(key) + "=false in the environment; else " +
-		r.Advise("Fetched", "give the server's text in FileOptions.Fetched")
+	return "if the server has no Redis settings, set " + javafile.EnvName(key) + "=false in the environment; otherwise " +
+		r.Advise("Fetched", "pass the server's response in FileOptions.Fetched")
 }
 
 // checkServerImports adds a fault for each enabled import from a config server, unless the caller
@@ -75,7 +75,7 @@ func (r *service) checkConfigServers(with *properties.Sources, bootstrap bool) {
 			if p := with.Get(name); strings.HasPrefix(name, prefix) && p.Text != "" {
 				what := takesFromServer
 				if bootstrap {
-					what = "names a server from which bootstrap files take settings, which may change those of Redis"
+					what = "names a server from which bootstrap files load settings, which may change the Redis settings"
 				}
 				r.Doubt(p.Position, what, r.adviseFetching(key))
 				break
@@ -107,7 +107,7 @@ func (r *service) addFetched() {
 		own := r.sources.Words(properties.LookUpList(name, fetched.All()...))
 		other := r.sources.Words(properties.LookUpList(name, rivals.All()...))
 		if len(other) > 0 && !slices.Equal(properties.Texts(own), properties.Texts(other)) {
-			r.Doubt(other[0].Position, "has another value in the fetched text, and either may win", "remove the one that loses in the Java service")
+			r.Doubt(other[0].Position, "has a different value in the fetched text, and either may take precedence", "remove the one that the Java service does not use")
 		}
 	}
 }
