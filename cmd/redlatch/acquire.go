@@ -40,17 +40,18 @@ func newAcquire(std cli.Stdio) *cobra.Command {
 	var f acquireFlags
 	cmd := &cobra.Command{
 		Use:   "acquire NAME --lease TIME",
-		Short: "Take a lock, and print a ticket that frees it",
-		Long: `acquire takes the lock NAME as run does, prints a ticket, and ends. The lock
-stays until "redlatch release TICKET", or until --lease is over. Nobody renews
-it, unless by "redlatch extend", and nothing stops your work at its end: if one
-command can do the work, use run. With --kind fenced, the token is on stderr, or
-in the output of --json.
+		Short: "Acquire a lock and print a ticket for releasing it",
+		Long: `acquire takes the lock NAME just as run does, prints a ticket, and exits. The
+lock is held until you run "redlatch release TICKET" or --lease expires. Only
+"redlatch extend" renews it, and nothing stops your job when it expires, so
+prefer run if the job is a single command. With --kind fenced, the token is
+printed to stderr, or included in the --json output.
 
-If the ticket can't be printed, or a signal comes before, the lock is released.
+If the ticket cannot be printed, or a signal arrives first, the lock is released.
 
-The exit code is 0 with a ticket, 75 if the lock was not acquired in time, 69 if
-the server or the output fails, 64 for wrong arguments, and 128+n after signal n.`,
+The exit code is 0 if a ticket was printed, 75 if the lock was not acquired in
+time, 69 if the server or the output fails, 64 for invalid arguments, and 128+n
+after signal n.`,
 		Example: "  ticket=$(redlatch acquire deploy --lease 10m) || exit\n  redlatch release \"$ticket\"\n" +
 			"  redlatch acquire --kind fenced --json --wait 1m --lease 10m deploy | jq -r '.ticket, .token'",
 		Args: cli.OneName,
@@ -61,21 +62,21 @@ the server or the output fails, 64 for wrong arguments, and 128+n after signal n
 	}
 	f.Register(cmd, ticketKinds)
 	flags := cmd.Flags()
-	flags.DurationVar(&f.lease, "lease", 0, "how long the lock stays if nobody releases it (required)")
-	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "say on stderr when acquire waits for the lock, and acquires it")
+	flags.DurationVar(&f.lease, "lease", 0, "how long the lock is held if nobody releases it (required)")
+	flags.BoolVarP(&f.Options.Verbose, "verbose", "v", false, "report on stderr when waiting for the lock and when it is acquired")
 	flags.BoolVar(&f.asJSON, "json", false, "print a JSON object with the ticket")
 	return cmd
 }
 
 func (f *acquireFlags) complete() error {
 	if !f.Changed("lease") {
-		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock ends then, if nobody has released it")
+		return cli.Usagef("acquire needs --lease, such as --lease 10m: the lock expires after that time unless it is released")
 	}
 	if err := locking.CheckLease("--lease", f.lease); err != nil {
 		return err
 	}
 	if f.Options.Kind == "read" {
-		return cli.Usagef("a read lock has no tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
+		return cli.Usagef("read locks do not support tickets; use redlatch run, or one of these kinds: %s", ticketKinds)
 	}
 	return f.Flags.Complete()
 }
@@ -102,7 +103,7 @@ func (f *acquireFlags) run(ctx context.Context, std cli.Stdio, name string) (err
 	opts := f.Options
 	opts.Name = name
 	opts.Signals = signals
-	opts.NextStep = "the ticket was handed out"
+	opts.NextStep = "the ticket was issued"
 	acquirer := locking.NewAcquirer(std, opts)
 	defer func() {
 		signal.Stop(signals)
@@ -148,7 +149,7 @@ func (f *acquireFlags) print(std cli.Stdio, acquirer *locking.Acquirer, out issu
 		_, err = fmt.Fprintln(std.Out, out.Ticket)
 	}
 	if err != nil {
-		return cli.Exit(cli.ExitUnavailable, fmt.Errorf("the ticket can't be printed: %w", err))
+		return cli.Exit(cli.ExitUnavailable, fmt.Errorf("cannot print the ticket: %w", err))
 	}
 	return nil
 }
@@ -162,6 +163,6 @@ func (f *acquireFlags) takeBack(acquirer *locking.Acquirer, lock redlatch.Ticket
 	if err == nil || errors.Is(err, redlatch.ErrTicketSpent) {
 		return fmt.Errorf("%w; the %s was released", why, acquirer.Noun())
 	}
-	return fmt.Errorf("%w; the %s can stay for %s, because its release failed: %w; try again: %s", why, acquirer.Noun(),
+	return fmt.Errorf("%w; the %s may stay held for %s because releasing it failed: %w; try again: %s", why, acquirer.Noun(),
 		locks.Short(out.Lease), cli.Cause(err), locks.Command("release", f.Options.ServerFlags, out.Ticket))
 }

@@ -23,83 +23,83 @@ import (
 
 // wrongArguments are command lines, and what the tool says of each. EMPTY is an empty file.
 var wrongArguments = map[string]string{
-	"nonsense":                       `there is no command "nonsense"; if it is a lock: redlatch inspect nonsense`,
-	"free job":                       `there is no command "free"; did you mean "redlatch unlock"?`,
+	"nonsense":                       `unknown command "nonsense"; if it is the name of a lock, try: redlatch inspect nonsense`,
+	"free job":                       `unknown command "free"; did you mean "redlatch unlock"?`,
 	"--nonsense":                     "unknown flag: --nonsense; see redlatch --help",
-	"run":                            "needs the name of a lock and a command",
-	"run --hold-at-least -1s j -- l": "--hold-at-least is -1s; allowed is",
-	"run --hold-at-least 9s --lease 1s j -- l":  "make that longer",
-	"run --hold-at-least 9s --kind read j -- l": "not for --kind read",
+	"run":                            "needs a lock name and a command",
+	"run --hold-at-least -1s j -- l": "--hold-at-least is -1s; must be between 1ms and 100 years",
+	"run --hold-at-least 9s --lease 1s j -- l":  "increase that limit",
+	"run --hold-at-least 9s --kind read j -- l": "cannot be used with --kind read",
 	"run job ls":                                `put "--" between the lock's name and the command`,
 	"run a b -- ls":                             `one name before "--", not 2`,
 	"run job --":                                `no command after "--"`,
 	"run -- ls":                                 `one name before "--", not 0`,
 	"run --wait -2s job -- ls":                  "--wait is -2s",
-	"run --lease -1s job -- ls":                 "--lease is -1s; allowed is 100ms to",
-	"run --max-hold 1ms job -- ls":              "--max-hold is 1ms; allowed is 100ms to",
+	"run --lease -1s job -- ls":                 "--lease is -1s; must be between 100ms and 100 years",
+	"run --max-hold 1ms job -- ls":              "--max-hold is 1ms; must be between 100ms and 100 years",
 	"run --grace -1s job -- ls":                 "--grace is -1s",
-	"run --lease 1us job -- ls":                 "--lease is 1µs; allowed is 100ms to",
-	"run --lease 9s --max-hold 9s j -- ls":      "use one of them",
-	"run --grace 11s job -- ls":                 "--grace is 11s; allowed is up to a third of the lease of 30s",
+	"run --lease 1us job -- ls":                 "--lease is 1µs; must be between 100ms and 100 years",
+	"run --lease 9s --max-hold 9s j -- ls":      "use only one of them",
+	"run --grace 11s job -- ls":                 "--grace is 11s; must be at most a third of the lease (30s)",
 	"run --watchdog-timeout 1ms j -- ls":        "--watchdog-timeout is 1ms; must be between",
 	"run --redis nowhere job -- ls":             `--redis is "nowhere"`,
 	"run --username me job -- ls":               "--username is set without a password",
 	"run --redis redis://pw@h:1 j -- ls":        "the user in --redis is set without a password; put a colon before a password",
-	"run --password-file /none j -- ls":         "--password-file can't be read",
+	"run --password-file /none j -- ls":         "--password-file cannot be read",
 	"run --password-file EMPTY j -- ls":         "which is empty",
-	"run --tls-ca /none job -- ls":              "--tls-ca can't be read",
-	"run --tls-ca EMPTY job -- ls":              "has no certificate",
-	"run --redis a:1,b:2 j -- ls":               "--redis names 2 servers; add --cluster or --sentinel NAME",
+	"run --tls-ca /none job -- ls":              "--tls-ca cannot be read",
+	"run --tls-ca EMPTY job -- ls":              "contains no PEM certificate",
+	"run --redis a:1,b:2 j -- ls":               "--redis lists 2 servers; add --cluster or --sentinel NAME",
 	"ls --primary --redis a:1,b:2":              "--primary takes only the address",
-	"run --redis a:1 --redis b:2 j -- ls":       "--redis names 2 servers",
+	"run --redis a:1 --redis b:2 j -- ls":       "--redis lists 2 servers",
 	"run --redis redis://:1,2@h j -- ls":        "--redis has a comma in an address; write %2C",
 	"run --kind x job -- ls":                    "the kinds are: plain, fair, read, write, fenced",
 	"run -E 256 job -- ls":                      "--conflict-exit-code is 256",
 	"run -n --wait 1s job -- ls":                "[no-wait wait]",
 	"run --label a\u00e9 job -- ls":             "--label is",
-	"run --permits 0 job -- ls":                 "--permits is 0; allowed is 1 to 2147483647",
+	"run --permits 0 job -- ls":                 "--permits is 0; must be between 1 and 2147483647",
 	"run --resize job -- ls":                    "--resize needs --permits N",
-	"run --permits 2 --kind plain j -- ls":      "use one of them",
-	"run --permits 2 --hold-at-least 1s j -- l": "not for --permits",
+	"run --permits 2 --kind plain j -- ls":      "use only one of them",
+	"run --permits 2 --hold-at-least 1s j -- l": "cannot be used with --permits",
 	"acquire job":                               "acquire needs --lease",
-	"acquire job --lease 0":                     "--lease is 0s; allowed is 100ms to",
-	"acquire job --lease 1m --kind read":        "a read lock has no tickets",
+	"acquire job --lease 0":                     "--lease is 0s; must be between 100ms and 100 years",
+	"acquire job --lease 1m --kind read":        "read locks do not support tickets",
 	"acquire job --lease 1m --permits -1":       "--permits is -1",
 	"release":                                   `release needs one ticket or "-", not 0 arguments`,
 	"release -":                                 "the ticket is empty",
 	"release job":                               `free a lock by its name with "redlatch unlock"`,
 	"release rl1.AAAA":                          "it is truncated or corrupted",
 	"watch --every 1us job":                     "--every is 1µs",
-	"top --sort x":                              "allowed are waiting, rate, held and name",
+	"top --sort x":                              "must be waiting, rate, held or name",
 	"run --cluster --redis nowhere j -- ls":     `--redis is "nowhere"`,
-	"run --cluster --database -1 j -- ls":       "the database of --redis or --database is -1; must be between 0",
+	"run --cluster --database -1 j -- ls":       "the database in --redis or --database is -1; must be between 0",
 	"run --cluster --sentinel m j -- ls":        "[cluster sentinel]",
 	"run --sentinel m --redis h:1/2 j -- ls":    "--redis is",
 	"run --config a --redis h:1 j -- ls":        "[config redis]",
 	"run --config a --sentinel m j -- ls":       "[config sentinel]",
 	"run --config /none j -- ls":                "--config: config: open /none",
 	"run --config EMPTY j -- ls":                "--config: read EMPTY: config: the YAML has no section",
-	"demo --sentinel m":                         "name it with --redis",
-	"demo --cluster":                            "name it with --redis",
-	"demo --database 3":                         "there is no server for --database 3; name it with --redis",
-	"demo --tls-server-name x":                  "name it with --redis",
+	"demo --sentinel m":                         "specify one with --redis",
+	"demo --cluster":                            "specify one with --redis",
+	"demo --database 3":                         "no server was given for --database 3; specify one with --redis",
+	"demo --tls-server-name x":                  "specify one with --redis",
 	"demo extra":                                `takes no arguments, but got "extra"`,
 	"demo --kind fast":                          "the kinds are: plain",
 	"demo --workers 99":                         "99 workers; allowed are 1 to 64",
 	"demo --for 1h":                             "a demo of 1h0m0s; allowed are",
 	"demo --for x":                              "invalid argument",
 	"demo --plain --json":                       "[json plain]",
-	"demo --username me":                        "name it with --redis",
+	"demo --username me":                        "specify one with --redis",
 	"demo --redis nowhere":                      `--redis is "nowhere"`,
 	"scripts --source nothing":                  "the scripts are: acquire, ",
 	"scripts x":                                 "takes no arguments",
 	"ls a b":                                    "accepts at most 1 arg(s), received 2",
 	"ls --limit -1":                             "--limit is -1",
-	"inspect":                                   "needs the name of one lock, not 0 arguments",
-	"unlock a b":                                "needs the name of one lock, not 2 arguments",
-	"fair drop a":                               "needs the name of a lock and an owner",
+	"inspect":                                   "needs one lock name, not 0 arguments",
+	"unlock a b":                                "needs one lock name, not 2 arguments",
+	"fair drop a":                               "needs a lock name and an owner",
 	"inspect --tls-cert x job":                  "[tls-cert tls-key]",
-	"inspect --tls-cert x --tls-key y job":      "--tls-cert and --tls-key can't be used",
+	"inspect --tls-cert x --tls-key y job":      "--tls-cert and --tls-key cannot be used",
 	"version x":                                 "takes no arguments",
 }
 
@@ -127,6 +127,28 @@ func TestHelpDocumentsTheExitCodes(t *testing.T) {
 			require.Contains(t, stdout, line)
 		}
 	}
+}
+
+func TestHelpListsTheCommandsOnTheFirstScreen(t *testing.T) {
+	const rows, columns = 24, 80
+	for _, args := range [][]string{{"help"}, {"--help"}, {}} {
+		_, stdout, _ := here(t, args...)
+		lines := strings.Split(stdout, "\n")
+		require.Greater(t, len(lines), rows, "the explanations follow the list")
+		for _, line := range lines[:rows] {
+			require.LessOrEqual(t, len(line), columns, "a wrapped line takes two rows: %s", line)
+		}
+		screen := strings.Join(lines[:rows], "\n")
+		for _, cmd := range newRoot(cli.Stdio{}).Commands() {
+			if cmd.IsAvailableCommand() {
+				require.Contains(t, screen, "\n  "+cmd.Name()+" ")
+			}
+		}
+		require.Contains(t, stdout, rootHelp)
+	}
+	_, stdout, _ := here(t, "ls", "--help")
+	require.Contains(t, stdout, "--limit")
+	require.NotContains(t, stdout, rootHelp)
 }
 
 func TestScriptsAreListedWithTheirSHA1(t *testing.T) {
@@ -167,7 +189,7 @@ func TestVersionSaysWhatTheProgramWasBuiltFrom(t *testing.T) {
 	}})
 	var text strings.Builder
 	require.NoError(t, printVersion(&text, b, false))
-	require.Contains(t, text.String(), "redlatch v1.2.3 (revision abc of 2026-01-02T03:04:05Z, with changes), go1.")
+	require.Contains(t, text.String(), "redlatch v1.2.3 (revision abc from 2026-01-02T03:04:05Z, modified), go1.")
 	require.Equal(t, "unknown", buildOf(nil).Version)
 
 	code, stdout, _ := here(t, "version", "--json")

@@ -67,9 +67,9 @@ func TestRestartDelayFlag_IsNoPartOfAnOutage(t *testing.T) {
 	server.Kill(t)
 	// With --permits, the first attempt fails without a wait for the connection.
 	standby := launch(t, append(append(line, "--permits", "1"), child("print")...)...)
-	standby.notesThat("until the server works")
+	standby.notesThat("for the server to recover")
 	server.Restart(t)
-	standby.notesThat("the server works again")
+	standby.notesThat("the server recovered")
 	standby.signal(syscall.SIGTERM)
 	require.Equal(t, 128+int(syscall.SIGTERM), standby.ends())
 }
@@ -80,5 +80,5 @@ func TestRestartDelayFlag_IsNamedAsTheReasonOfAWait(t *testing.T) {
 	launch(t, with(server, []string{"-v", "--restart-delay", "1h"}, child("print"))...).notesThat("waiting; the server has just started")
 
 	launch(t, with(server, []string{"--restart-delay", "1ms"}, child("print"))...).says("job")
-	launch(t, with(server, []string{"-v", "--restart-delay", "1ms"}, child("print"))...).notesThat("holds it, for")
+	launch(t, with(server, []string{"-v", "--restart-delay", "1ms"}, child("print"))...).notesThat("holds it for another")
 }

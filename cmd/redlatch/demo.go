@@ -33,28 +33,28 @@ func newDemo(std cli.Stdio) *cobra.Command {
 	var f demoFlags
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Show workers that use one lock",
-		Long: `demo runs several workers that use one lock, and shows live who holds it and who
-waits. Each worker has its own client, as if it was a process of its own. In
-each section, a worker reads a number from Redis, waits for a while, and writes
-it back plus one. That only works under a lock. One worker crashes with the
-lock, and the others get it when its lease is over. At the end, the number must
-equal the number of sections. The exit code says whether the lock worked.
+		Short: "Show workers competing for a lock",
+		Long: `demo runs several workers that share one lock, and shows live who holds it and
+who is waiting. Each worker has its own client, as if it were a separate process.
+In each critical section, a worker reads a number from Redis, waits a while, and
+writes it back incremented by one, which is only safe under a lock. One worker
+crashes while holding the lock, and the others take over when its lease expires.
+At the end, the number must equal the number of sections. The exit code shows
+whether the lock worked.
 
-Without --redis and --config, demo starts its own server: an embedded one, or
-with --java a real redis-server. Ctrl-C ends the demo early.
+Without --redis or --config, demo starts its own server: an embedded one, or a
+real redis-server with --java. Press Ctrl-C to end the demo early.
 
-With --kind read-write, two of three sections are reads. On your own servers,
-the user must be allowed the keys redlatch-demo:*. --java gets only the servers
-and the credentials from --config, and works neither with a natMapper nor with
---tls-ca.
+With --kind read-write, two out of three sections are reads. On your own servers,
+the user needs access to the keys redlatch-demo:*. --java takes only the servers
+and credentials from --config, and does not support a natMapper or --tls-ca.
 
 In a terminal, demo draws a timeline; NO_COLOR turns its colours off. With
 --plain, in a pipe or with TERM=dumb, it prints a line for each event. With
---json, that is an object: first the event start, then these with atMs and
-worker, in the order in which they became known, and last the verdict.
+--json, each line is an object. The start event comes first and the verdict last.
+The other events include atMs and worker, and appear in the order observed.
 
-  waiting    section, counted per worker; with read-write always also its mode
+  waiting    section, counted per worker; with read-write, always its mode too
   acquired   section, tookMs: how long the worker waited
   released   section, tookMs: how long it held the lock; just before the release
   crashed    section, tookMs: how long the lock stays valid
@@ -64,23 +64,23 @@ worker, in the order in which they became known, and last the verdict.
   restarted, left
   verdict    ok, problems, sections, reads, readersAtOnce, overlaps, lost, crash,
              workers, tookMs; counter: the number in Redis; handOff (count,
-             p50Ms, p99Ms): from a release until the next waiter has the lock,
-             which says little about a real server if it is the embedded one`,
+             p50Ms, p99Ms): the time from a release until the next waiter has the
+             lock; on the embedded server, this says little about a real one`,
 		Example: "  redlatch demo\n  redlatch demo --workers 8 --for 10s\n  redlatch demo --kind read-write\n  redlatch demo --java\n  redlatch demo --redis redis://127.0.0.1:6379\n  redlatch demo --json | jq 'select(.event == \"verdict\")'",
 		Args:    cli.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), std) },
 	}
 	f.Register(cmd, "`URL` of the server (default: an embedded server; $"+cli.EnvRedis+" has no effect)")
 	o := &f.options
-	cmd.Flags().IntVar(&o.Workers, "workers", 0, "`number` of Go workers (default: 4, with --java 2)")
-	cmd.Flags().DurationVar(&o.For, "for", 5*time.Second, "how long the workers work")
+	cmd.Flags().IntVar(&o.Workers, "workers", 0, "`number` of Go workers (default: 4, or 2 with --java)")
+	cmd.Flags().DurationVar(&o.For, "for", 5*time.Second, "how long the workers run")
 	cmd.Flags().DurationVar(&o.Hold, "hold", 80*time.Millisecond, "how long a section takes, on average")
-	cmd.Flags().DurationVar(&o.Lease, "lease", 0, "how long the lock of a crashed worker stays (default: a fifth of --for, at most 1s)")
-	cmd.Flags().BoolVar(&o.Crash, "crash", true, "let one worker crash with the lock")
-	cmd.Flags().BoolVar(&o.Java, "java", false, "add a worker with a real Redisson in a JVM (needs a JDK 17 and Maven)")
+	cmd.Flags().DurationVar(&o.Lease, "lease", 0, "how long a crashed worker's lock stays held (default: a fifth of --for, at most 1s)")
+	cmd.Flags().BoolVar(&o.Crash, "crash", true, "let one worker crash while holding the lock")
+	cmd.Flags().BoolVar(&o.Java, "java", false, "add a worker that runs real Redisson in a JVM (requires JDK 17 and Maven)")
 	cmd.Flags().StringVar(&f.kind, "kind", "plain", "`kind` of lock: "+demo.KindNames())
-	cmd.Flags().StringVar(&o.Name, "name", "", "`name` of the lock (default "+demoLock+", with --redis or --config "+demoLockShared+")")
-	cmd.Flags().BoolVar(&f.plain, "plain", false, "print a line for each event (default if the output is no terminal)")
+	cmd.Flags().StringVar(&o.Name, "name", "", "`name` of the lock (default "+demoLock+", or "+demoLockShared+" with --redis or --config)")
+	cmd.Flags().BoolVar(&f.plain, "plain", false, "print a line for each event (default if the output is not a terminal)")
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print a JSON object for each event and for the verdict")
 	cmd.MarkFlagsMutuallyExclusive("plain", "json")
 	return cmd
@@ -115,7 +115,7 @@ func (f *demoFlags) complete(std cli.Stdio) error {
 			return err
 		}
 	} else if flags := f.Typed(); flags != "" {
-		return cli.Usagef("there is no server for %s; name it with --redis", flags)
+		return cli.Usagef("no server was given for %s; specify one with --redis", flags)
 	}
 	o.Progress = std.Say
 	return cli.Exit(cli.ExitUsage, o.Check())
@@ -133,7 +133,7 @@ func (f *demoFlags) run(ctx context.Context, std cli.Stdio) error {
 	sig := finish()
 	switch {
 	case err != nil && sig != nil:
-		return cli.Exit(sig.ExitCode(), errors.New("interrupted before there was a verdict"))
+		return cli.Exit(sig.ExitCode(), errors.New("interrupted before reaching a verdict"))
 	case err != nil:
 		return cli.Exit(cli.ExitUnavailable, err)
 	case !verdict.OK():

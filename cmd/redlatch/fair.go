@@ -15,7 +15,7 @@ import (
 func newFair(std cli.Stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fair",
-		Short: "Repair the queue of a fair lock",
+		Short: "Repair a fair lock's queue",
 		Args:  cli.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -27,18 +27,18 @@ func newFairDrop(std cli.Stdio) *cobra.Command {
 	var v connect.View
 	cmd := &cobra.Command{
 		Use:   "drop NAME OWNER",
-		Short: "Remove a waiter from the queue of a fair lock",
+		Short: "Remove a waiter from a fair lock's queue",
 		Long: `drop removes a waiter from the queue of the fair lock NAME. If the lock is free,
-it wakes the next one. Use it for a waiter that was killed or is paused. The
-others would wait for it for up to 30 s, or for 5 minutes beside a Redisson
-before 4.9.0. "redlatch inspect NAME" shows the queue. A waiter that is alive
-after all joins the queue again, at its end.
+it wakes the next waiter. Use it for a waiter that was killed or is paused.
+Otherwise, the others wait for it for up to 30 s, or 5 minutes if the lock is
+shared with Redisson older than 4.9.0. "redlatch inspect NAME" shows the queue.
+A waiter that turns out to be alive rejoins the queue at the back.
 
 The exit code is 0 if the waiter was removed, and 1 if it was not in the queue.`,
 		Example: "  redlatch fair drop order:1001 8743c9c0-0795-4907-87fd-6c719a6b4586:47",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 2 {
-				return cli.Usagef("%s needs the name of a lock and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return cli.Usagef("%s needs a lock name and an owner; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			return nil
 		},

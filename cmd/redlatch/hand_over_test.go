@@ -39,7 +39,7 @@ func TestTicketIsExtendedAndThenRunsOneCommand(t *testing.T) {
 		for _, line := range []string{"run --ticket " + ticket + " -- echo twice", "extend --lease 1h " + ticket} {
 			stdout, stderr := exits(t, cli.ExitLost, on(server, line)...)
 			require.Empty(t, stdout)
-			require.Contains(t, stderr, "holds nothing any more")
+			require.Contains(t, stderr, "no longer holds anything")
 		}
 		require.NoError(t, job.in.Close())
 		require.Zero(t, job.ends())
@@ -52,9 +52,9 @@ func TestWrongArgumentsLeaveATicketAsItIs(t *testing.T) {
 	server := redistest.Start(t)
 	ticket, _ := exits(t, 0, on(server, "acquire --lease 1h job")...)
 	for line, words := range map[string]string{
-		"extend T": "needs --lease", "extend --lease 0s T": "allowed is", "extend --lease 1h": "needs one ticket", "extend --lease 1h job": "does not begin with",
+		"extend T": "needs --lease", "extend --lease 0s T": "must be between", "extend --lease 1h": "needs one ticket", "extend --lease 1h job": "does not begin with",
 		"run --ticket T job -- true": "no NAME", "run --ticket T": "no NAME", "run --ticket= -- true": "is empty",
-		"run --ticket T -n -- true": "leave out --no-wait", "run --ticket T --lease 1ms -- true": "allowed is",
+		"run --ticket T -n -- true": "omit --no-wait", "run --ticket T --lease 1ms -- true": "must be between",
 	} {
 		_, stderr := exits(t, cli.ExitUsage, on(server, strings.Replace(line, " T", " "+ticket, 1))...)
 		require.Contains(t, stderr, words, line)
@@ -90,7 +90,7 @@ func TestNotesAreShownAsTextWhateverTheyContain(t *testing.T) {
 	stdout, _ := exits(t, 0, on(server, "inspect job")...)
 	require.Contains(t, stdout, "note: "+longest+"\n")
 	_, stderr := exits(t, cli.ExitUsage, with(server, []string{"--note", longest + "x"}, child("print"))...)
-	require.Contains(t, stderr, "--note has 1025 bytes")
+	require.Contains(t, stderr, "--note is 1025 bytes long")
 }
 
 func TestJobThatWaitsForAPermitGetsOneAfterALossOfData(t *testing.T) {

@@ -20,29 +20,29 @@ func newInspect(std cli.Stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "inspect NAME",
 		SuggestFor: []string{"show", "status", "info", "get", "who"},
-		Short:      "Say who holds a lock, who waits, and what to do",
-		Long: `inspect says who holds the lock, for how long it is valid, who waits, and what
-that means. It changes nothing. NAME is the name in Redis, after the name mapper.
-With --map, NAME is a key of that map. For an expirable semaphore, it lists the
-permits that are held, and says how to free one.
+		Short:      "Show who holds a lock, who is waiting, and what to do",
+		Long: `inspect shows who holds the lock, how long it remains valid, who is waiting, and
+what that means. It changes nothing. NAME is the name in Redis, after any name
+mapping. With --map, NAME is a key in that map. For an expirable semaphore,
+inspect lists the held permits and explains how to free one.
 
-A connected Go holder is marked "Go", and has its host and process, or its
-OwnerLabel, which can be the clientName of Java's file. From its tenth second,
-it also has a record, which outlasts a crash: for how long it has held the lock,
-its host and process, and its code. Each of these texts is cut after 256 bytes.
+A connected Go holder is marked "Go" and shown with its host and process, or its
+OwnerLabel, which may be the clientName from the Java config file. After ten
+seconds, it also stores a record that survives a crash: how long it has held the
+lock, its host and process, and its code. Each text is truncated to 256 bytes.
 For a Java holder, inspect can only name the thread and the possible services.
 
-A waiter of a fair lock that does not listen for releases has probably crashed.
-inspect says when it counts as dead. From then on, the queue skips that waiter.
+If a fair lock's waiter is not listening for releases, it has probably crashed.
+inspect shows when it will be considered dead. After that, the queue skips it.
 
-inspect lists about 100 holders, waiters or permits, and gives the true number
-of each. It lists all holders if Redis returns them at once. Of a grouped lock,
+inspect lists about 100 holders, waiters or permits, and reports the full count
+of each. It lists all holders if Redis returns them at once. For a grouped lock,
 it reads 1000 values, and a count with "+" is a lower bound.
 
-The exit code is 0 if somebody holds the lock, waits in the queue of a fair lock,
-or holds a permit of an expirable semaphore. Otherwise it is 1, also for a latch
-and for any other semaphore: Redis knows no holder of those. With --json,
-"counter" and "listening" say whether somebody waits for them.`,
+The exit code is 0 if someone holds the lock, is in a fair lock's queue, or holds
+a permit of an expirable semaphore. Otherwise it is 1. That includes latches and
+all other semaphores, because Redis does not record holders for them. With
+--json, "counter" and "listening" show whether anyone is waiting for them.`,
 		Example: "  redlatch inspect order:1001\n  redlatch inspect --json order:1001 | jq '.holders[].client'\n" +
 			"  redlatch inspect --map carts --codec kryo5 --key-type long 1001\n" +
 			"  redlatch inspect $'name\\nwith a line break'",

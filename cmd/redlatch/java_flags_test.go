@@ -25,7 +25,7 @@ func TestRunTakesTheLockThatJavaMeansOrNone(t *testing.T) {
 	}{
 		known + " job":                       {cli.ExitNotAcquired, "not acquired"},
 		known + " --unmapped-names job":      {0, ""},
-		unknown + " job":                     {cli.ExitUsage, "give --name-prefix"},
+		unknown + " job":                     {cli.ExitUsage, "pass --name-prefix"},
 		unknown + " --name-prefix= job":      {cli.ExitUsage, "--name-prefix is empty"},
 		unknown + " --name-prefix shop: job": {cli.ExitNotAcquired, "not acquired"},
 		unknown + " --unmapped-names job":    {0, ""},

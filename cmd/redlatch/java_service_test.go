@@ -23,7 +23,7 @@ func TestADoubtfulFileIsRefusedUntilAFlagSettlesIt(t *testing.T) {
 		code int
 		says string
 	}{
-		"":                            {cli.ExitUsage, `give --property-prefix "app.redis"`},
+		"":                            {cli.ExitUsage, `pass --property-prefix "app.redis"`},
 		"--spring-boot 3.5":           {cli.ExitUsage, "app.redis.address (line 3)"},
 		"--spring-boot three":         {cli.ExitUsage, "such as 2.7"},
 		"--property-prefix app.redis": {cli.ExitNotAcquired, "not acquired"},

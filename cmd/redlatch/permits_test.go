@@ -31,7 +31,7 @@ func TestNoMoreJobsRunThanThereArePermits(t *testing.T) {
 	first.says("job")
 	second.says("job")
 	_, stderr := exits(t, cli.ExitNotAcquired, on(server, "run -n --permits 2 job -- true")...)
-	require.Contains(t, stderr, `a permit of the semaphore "job" was not acquired at the first attempt: others hold 2 of 2 permits`)
+	require.Contains(t, stderr, `a permit of the semaphore "job" was not acquired on the first attempt: others hold 2 of 2 permits`)
 	_, stderr = exits(t, cli.ExitUnavailable, on(server, "run -n job -- true")...)
 	require.Contains(t, stderr, "add --permits")
 	third := launch(t, job...)
@@ -111,7 +111,7 @@ func TestSemaphoresAreShownAsFarAsRedisTellsThem(t *testing.T) {
 			"stock": {"semaphore", locks.Counter{Value: 1}, cli.ExitFailed}, "loaded": {"latch", locks.Counter{Value: 4}, cli.ExitFailed},
 		} {
 			_, stderr := exits(t, cli.ExitFailed, line("unlock --force "+name)...)
-			require.Contains(t, stderr, "and no lock; nothing was changed")
+			require.Contains(t, stderr, "not a lock; nothing was changed")
 			exits(t, cli.ExitFailed, line("unlock --force "+config.Suffixed(name, "timeout"))...)
 			for _, l := range []shown{found[name], examine(t, want.code, line(name)...)} {
 				require.Equal(t, want.kind, l.Kind, name)

@@ -36,7 +36,7 @@ func TestPrimaryFlag_IsRefusedForOtherTopologies(t *testing.T) {
 	for _, flags := range [][]string{{"--config", file}, {"--cluster", "--redis", url}, {"--sentinel", "orders", "--redis", url}} {
 		code, _, stderr := here(t, append([]string{"ls", "--primary"}, flags...)...)
 		require.Equal(t, cli.ExitUsage, code, stderr)
-		require.Contains(t, stderr, "--primary is for one address")
+		require.Contains(t, stderr, "--primary is for a single address")
 	}
 }
 

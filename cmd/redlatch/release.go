@@ -17,16 +17,17 @@ func newRelease(std cli.Stdio) *cobra.Command {
 	var f releaseFlags
 	cmd := &cobra.Command{
 		Use:   "release TICKET",
-		Short: "Free the lock of a ticket",
-		Long: `release frees the lock or the permits of a ticket, which "redlatch acquire" or a
-Go program has made. It never frees anybody else's lock. With "-", the ticket is
-the first line of the input.
+		Short: "Release the lock that a ticket holds",
+		Long: `release frees the lock or permits held by a ticket from "redlatch acquire" or
+from a Go program. It never frees anyone else's lock. If TICKET is "-", it is
+read from the first line of stdin.
 
-The ticket has the name in Redis, but not the servers: name them as for acquire.
+A ticket contains the lock's name in Redis but not the servers, so specify them
+as you would for acquire.
 
-The exit code is 0 if the lock was freed, 64 for a damaged ticket, and 76 if the
-ticket holds nothing: it was used before, its lease has ended, or it belongs to
-another server or database. After 69, release can be repeated.`,
+The exit code is 0 if the lock was freed, 64 if the ticket is damaged, and 76 if
+the ticket holds nothing: it was already used, its lease expired, or it belongs
+to another server or database. After exit code 69, it is safe to retry.`,
 		Example: "  redlatch release \"$ticket\"\n  redlatch release - < ticket.txt",
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}

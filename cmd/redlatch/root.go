@@ -36,32 +36,46 @@ func execute(ctx context.Context, args []string, std cli.Stdio) int {
 	return cli.CodeOf(err)
 }
 
-func newRoot(std cli.Stdio) *cobra.Command {
-	root := &cobra.Command{
-		Use:   "redlatch",
-		Short: "Distributed locks on Redis, shared with Redisson",
-		Long: `redlatch says who holds a lock and who waits, frees locks, and runs commands
-under a lock. Its locks are those of Java services with Redisson.
+// rootHelp follows the list of commands in "redlatch --help", so that the list fits on the first
+// screen.
+const rootHelp = `redlatch shows who holds a lock and who is waiting, frees locks, and runs
+commands under a lock. It uses the same locks as Java services with Redisson.
+
+Examples:
+  export ` + cli.EnvRedis + `=redis://cache:6379
+  redlatch ls
+  redlatch inspect order:1001
+  source <(redlatch completion bash)
 
 ` + connect.OrderHelp + `
-A ${NAME} in the file needs a value, even if a flag wins over that setting.
+Every ${NAME} in the file needs a value, even if a flag overrides that setting.
 
-` + cli.ExitCodesHelp,
-		Example: "  export " + cli.EnvRedis + "=redis://cache:6379\n  redlatch ls\n  redlatch inspect order:1001\n" +
-			"  source <(redlatch completion bash)",
+` + cli.ExitCodesHelp
+
+func newRoot(std cli.Stdio) *cobra.Command {
+	root := &cobra.Command{
+		Use:           "redlatch",
+		Short:         "Distributed locks on Redis, shared with Redisson",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noCommand,
 		RunE:          runRoot,
 	}
-	root.Flags().Bool("version", false, "say what this program was built from")
+	root.Flags().Bool("version", false, "print version and build information")
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
 	root.SetFlagErrorFunc(flagError)
+	standardHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		standardHelp(cmd, args)
+		if cmd == root { // subcommands inherit this function
+			fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", rootHelp)
+		}
+	})
 	root.AddCommand(newLs(std), newInspect(std), newTop(std), newWatch(std), newUnlock(std), newFair(std), newDoctor(std), newRun(std),
 		newAcquire(std), newExtend(std), newRelease(std), newDemo(std), newScripts(std), newVersion(std))
-	root.AddCommand(&cobra.Command{Use: "json", Short: "The fields that the commands print with --json", Long: jsonHelp})
+	root.AddCommand(&cobra.Command{Use: "json", Short: "Fields that the commands print with --json", Long: jsonHelp})
 	root.InitDefaultCompletionCmd()
 	completion, _, _ := root.Find([]string{"completion"}) // it was just added
 	for _, shell := range completion.Commands() {
@@ -80,7 +94,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		// The rest of the word can be a password, as in mysql's -psecret.
 		err = fmt.Errorf("unknown shorthand flag: -%.1s", unknown.GetSpecifiedShortnames())
 		if strings.Contains(cmd.Use, "NAME") {
-			err = fmt.Errorf(`%w; put "--" before a name that begins with a dash, and all flags before that`, err)
+			err = fmt.Errorf(`%w; put "--" before a name that begins with a dash, and all flags before the "--"`, err)
 		}
 	case errors.As(err, &unknown) && printable.MayHoldPassword(unknown.GetSpecifiedName()):
 		err = fmt.Errorf("unknown flag %s", printable.Argument(unknown.GetSpecifiedName()))
@@ -99,12 +113,12 @@ func noCommand(root *cobra.Command, args []string) error {
 		return nil
 	}
 	if printable.MayHoldPassword(args[0]) {
-		return cli.Usagef("there is no command %s; see redlatch --help", printable.Argument(args[0]))
+		return cli.Usagef("unknown command %s; see redlatch --help", printable.Argument(args[0]))
 	}
 	if similar := root.SuggestionsFor(args[0]); len(similar) > 0 {
-		return cli.Usagef("there is no command %q; did you mean %q?", args[0], "redlatch "+similar[0])
+		return cli.Usagef("unknown command %q; did you mean %q?", args[0], "redlatch "+similar[0])
 	}
-	return cli.Usagef("there is no command %q; if it is a lock: %s", args[0], locks.Command("inspect", "", args[0]))
+	return cli.Usagef("unknown command %q; if it is the name of a lock, try: %s", args[0], locks.Command("inspect", "", args[0]))
 }
 
 // runRoot runs when the user gives no subcommand. It prints the version or the help.

@@ -76,7 +76,7 @@ func TestGuardThatDiesIsReplaced(t *testing.T) {
 			return guard != 0 && guard != dead
 		}, "the run has no new guard")
 	}
-	run.notesThat("the guard has died")
+	run.notesThat("the guard died")
 	require.NotEmpty(t, stateOf(program))
 	run.signal(syscall.SIGKILL)
 	fixture.Until(t, func() bool { return stateOf(program)+stateOf(guard) == "" }, "the program or the guard works on")

@@ -114,7 +114,7 @@ func TestProgramOfADeadScriptGetsSignalsAndEndsWithTheLock(t *testing.T) {
 	run.lineWith("user defined signal 1")
 	_, err := other(t, server).ForceUnlock(t.Context())
 	require.NoError(t, err)
-	run.lineWith("gets SIGKILL")
+	run.lineWith("sending SIGKILL")
 	for run.out.Scan() {
 		continue
 	}
@@ -182,7 +182,7 @@ func TestRunNamesTheProcessesThatItCouldNotKill(t *testing.T) {
 	acquirer := locking.NewAcquirer(cli.Stdio{}, locking.Options{Name: "job"})
 	err := runResult(acquirer, supervise.Outcome{Stopped: supervise.ErrEnding, Survivors: "backup (7)"}, nil)
 	require.Equal(t, cli.ExitLost, cli.CodeOf(err))
-	require.ErrorContains(t, err, "still runs without the lock, because SIGKILL was refused for backup (7)")
+	require.ErrorContains(t, err, "is still running without the lock, because SIGKILL was refused for backup (7)")
 }
 
 func TestOrphansOfARunningJobDoNotStayAsZombies(t *testing.T) {

@@ -95,7 +95,7 @@ func TestRunWritesNotesAsJSON(t *testing.T) {
 	fixture.Take(t, other(t, server))
 	refused := notes(cli.ExitNotAcquired, "-n")[1]
 	require.Equal(t, cli.ExitNotAcquired, refused.ExitCode)
-	require.Contains(t, refused.Text, "was not acquired at the first attempt")
+	require.Contains(t, refused.Text, "was not acquired on the first attempt")
 }
 
 func TestAllThatRunWritesWithJSONIsJSON(t *testing.T) {
@@ -127,7 +127,7 @@ func TestRunSaysThatALockNeverEnds(t *testing.T) {
 	server.Do(t, "HSET", "job", java, "1")
 	code, _, stderr := here(t, with(server, []string{"-n"}, child("print"))...)
 	require.Equal(t, cli.ExitNotAcquired, code)
-	require.Contains(t, stderr, java+" holds it, and it never ends by itself")
+	require.Contains(t, stderr, java+" holds it, and it never expires")
 }
 
 // The time to connect is a part of the time to wait.
@@ -148,7 +148,7 @@ func TestLockThatIsHeldIsNotAcquired(t *testing.T) {
 	server := redistest.Start(t)
 	hold, err := other(t, server).Lock(t.Context())
 	require.NoError(t, err)
-	for wait, words := range map[string]string{"0": "at the first attempt", "3s": "within 3s"} { // connecting counts, too
+	for wait, words := range map[string]string{"0": "on the first attempt", "3s": "within 3s"} { // connecting counts, too
 		code, stdout, stderr := here(t, with(server, []string{"--wait", wait}, child("print"))...)
 		require.Equal(t, cli.ExitNotAcquired, code)
 		require.Empty(t, stdout, "the command must not run")
@@ -179,7 +179,7 @@ func TestRunTakesTheKindOfLockThatIsNamed(t *testing.T) {
 			require.Equal(t, 0, code, "readers enter together")
 		} else {
 			require.Equal(t, 3, code)
-			require.Contains(t, stderr, "was not acquired at the first attempt")
+			require.Contains(t, stderr, "was not acquired on the first attempt")
 		}
 		require.NoError(t, c.in.Close())
 		require.Equal(t, 0, c.ends(), "%s", c.errors)
@@ -307,7 +307,7 @@ func TestACommandIsStoppedInTimeAlthoughTheReaderOfStderrHangs(t *testing.T) {
 	require.NoError(t, err)
 	c.says("terminated")
 	awaitDeath()
-	c.notesThat("gets SIGKILL") // now somebody reads
+	c.notesThat("sending SIGKILL") // now somebody reads
 	require.Equal(t, cli.ExitLost, c.ends())
 }
 
@@ -354,7 +354,7 @@ func TestACommandIsKilledWhenTheServerIsFrozen(t *testing.T) {
 	awaitDeath()
 	server.Cont(t)
 	require.Equal(t, cli.ExitLost, c.ends())
-	require.Contains(t, c.errors.String(), "about to end")
+	require.Contains(t, c.errors.String(), "about to expire")
 }
 
 func TestACommandThatEndsAfterTheLockIsNoSuccess(t *testing.T) {
@@ -365,7 +365,7 @@ func TestACommandThatEndsAfterTheLockIsNoSuccess(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, c.in.Close())
 	require.Equal(t, cli.ExitLost, c.ends())
-	require.Contains(t, c.errors.String(), "but the lock had ended before")
+	require.Contains(t, c.errors.String(), "but the lock had already ended")
 }
 
 func TestHoldAtLeastKeepsTheLockAfterTheCommand(t *testing.T) {
@@ -413,7 +413,7 @@ func TestACommandThatFailsToStartReleasesTheLock(t *testing.T) {
 	require.NoError(t, os.WriteFile(garbage, []byte("\x7fELF garbage"), 0o700))
 	code, _, stderr := here(t, with(server, nil, []string{"--", garbage})...)
 	require.Equal(t, cli.ExitNotRunnable, code)
-	require.Contains(t, stderr, "can't be executed")
+	require.Contains(t, stderr, "cannot be executed")
 	require.False(t, locked(t, server))
 }
 

@@ -64,6 +64,6 @@ func TestClosedConsoleEndsTheJobAndReleasesTheLock(t *testing.T) {
 	require.NoError(t, err)
 	require.Error(t, tool.Wait())
 	require.NotContains(t, server.Keys(), "job")
-	require.Contains(t, string(rest), "the console has closed")
+	require.Contains(t, string(rest), "the console was closed")
 	require.Equal(t, 1, tool.ProcessState.ExitCode(), "the code of the killed command, and no loss")
 }

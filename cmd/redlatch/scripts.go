@@ -19,7 +19,7 @@ func newScripts(std cli.Stdio) *cobra.Command {
 		Use:   "scripts",
 		Short: "List the Lua scripts that Redlatch runs on the server",
 		Long: "scripts lists every script that Redlatch sends, with the SHA-1 that EVALSHA needs.\n" +
-			"Use it to review the scripts, or to allow them one by one.",
+			"Use it to review the scripts, or to add them to an allowlist.",
 		Example: "  redlatch scripts\n  redlatch scripts --json\n  redlatch scripts --annotated acquire_in_line\n" +
 			"  redlatch scripts --source acquire | sha1sum",
 		Args: cli.NoArgs,
@@ -37,8 +37,8 @@ func newScripts(std cli.Stdio) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a JSON array, with keys, arguments and replies")
-	cmd.Flags().StringVar(&source, "source", "", "print the script of this `name`, byte for byte as it is sent")
-	cmd.Flags().StringVar(&annotated, "annotated", "", "print the script of this `name` with its comments, and the file of each part")
+	cmd.Flags().StringVar(&source, "source", "", "print the script with this `name`, byte for byte as it is sent")
+	cmd.Flags().StringVar(&annotated, "annotated", "", "print the script with this `name`, including its comments and each part's source file")
 	cmd.MarkFlagsMutuallyExclusive("json", "source", "annotated")
 	return cmd
 }
@@ -114,5 +114,5 @@ func unknownScript(name string) error {
 	for _, s := range lua.Catalog() {
 		names = append(names, s.Name)
 	}
-	return cli.Usagef("there is no script %s; the scripts are: %s", printable.Argument(name), strings.Join(names, ", "))
+	return cli.Usagef("unknown script %s; the scripts are: %s", printable.Argument(name), strings.Join(names, ", "))
 }

@@ -56,7 +56,7 @@ func TestTicketHoldsEachKindUntilItsReleaseAndFreesNobodyElse(t *testing.T) {
 		exits(t, 0, acquire...)
 		stdout, stderr = exits(t, cli.ExitLost, on(server, "release --json "+ticket)...)
 		require.Contains(t, stdout, `"freed":false`)
-		require.Contains(t, stderr, "holds nothing any more: it was used before")
+		require.Contains(t, stderr, "no longer holds anything: it was already used")
 		exits(t, cli.ExitNotAcquired, acquire...)
 	}
 }
@@ -125,6 +125,6 @@ func TestTicketIsShownAsATicketAndNotAsAProcess(t *testing.T) {
 			require.Regexp(t, name+" +plain +a ticket ", stdout)
 		}
 		_, stderr := exits(t, cli.ExitNotAcquired, on(server, "run -n "+name+" -- true")...)
-		require.Contains(t, stderr, "a ticket holds it until its lease ends in ")
+		require.Contains(t, stderr, "a ticket holds it until its lease expires in ")
 	}
 }

@@ -29,23 +29,23 @@ func newTop(std cli.Stdio) *cobra.Command {
 	var f topFlags
 	cmd := &cobra.Command{
 		Use:   "top [PATTERN]",
-		Short: "Watch all locks: who holds them, who waits, how often they change",
-		Long: `top shows the locks that are held or waited for, and refreshes every second.
+		Short: "Monitor all locks: holders, waiters and release rates",
+		Long: `top shows the locks that are held or have waiters, and refreshes every second.
 
-HELD is for how long the present holder has the lock. With ">", it may have had
-the lock before top saw that. A Go holder stores its true age and its CODE from
-its tenth second. RENEWED is how often top saw a renewal, and PER SEC how often
-the lock is released in a second.
+HELD is how long the current holder has held the lock. A ">" means that it may
+have held the lock before top first saw it. After ten seconds, a Go holder stores
+its actual age and its CODE. RENEWED is the number of renewals that top has seen,
+and PER SEC is the number of releases per second.
 
-Of more than 1000 locks, top shows those with the most waiters, and some others.
-Without PATTERN or --json, it only counts the marks of jobs, as ls does. Of a
-large grouped lock, it reads as much as ls does.
+If there are more than 1000 locks, top shows those with the most waiters, plus
+some others. Without PATTERN or --json, it only counts job marks, as ls does. It
+reads as much of a large grouped lock as ls does.
 
-WAITING counts processes, not calls: "1 client" or "1 in line" can stand for
-many goroutines. Only "queued", at a fair lock, counts each waiter.
+WAITING counts processes, not calls: one client, or one entry in the wait list,
+can represent many goroutines. Only "queued", for a fair lock, counts each waiter.
 
-Keys: up and down choose a lock, Enter says all about it, Esc goes back, s changes
-the order, / filters by name, q ends.
+Keys: up and down select a lock, Enter shows its details, Esc goes back, s changes
+the sort order, / filters by name, and q quits.
 
 Without a terminal, top prints a table at each refresh. It finishes the first
 table even if that takes longer than --for.`,
@@ -66,9 +66,9 @@ func (f *topFlags) run(ctx context.Context, std cli.Stdio, pattern string) error
 	order := slices.IndexFunc(top.Orders, func(o top.Order) bool { return o.Name == f.sort })
 	switch {
 	case order < 0:
-		return cli.Usagef("--sort is %s; allowed are waiting, rate, held and name", printable.Argument(f.sort))
+		return cli.Usagef("--sort is %s; must be waiting, rate, held or name", printable.Argument(f.sort))
 	case f.every < shortest || f.length < 0:
-		return cli.Usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.every, f.length, shortest)
+		return cli.Usagef("--every is %v and --for is %v; --every must be at least %v, and --for cannot be negative", f.every, f.length, shortest)
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()

@@ -198,7 +198,7 @@ func TestPasswordCompletesARedissonYAML(t *testing.T) {
 	}
 	code, _, stderr := here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "password: ENC(x)"))
 	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, stderr, "has no password that can be used here; give it by --password-file or $"+cli.EnvPassword)
+	require.Contains(t, stderr, "has no usable password; supply one with --password-file or $"+cli.EnvPassword)
 	t.Setenv(cli.EnvPassword, "secret")
 	code, _, stderr = here(t, "ls", "--config", yaml(t, "singleServerConfig", address, "username: default"))
 	require.Equal(t, 0, code, stderr)

@@ -30,16 +30,16 @@ func newUnlock(std cli.Stdio) *cobra.Command {
 		Use:        "unlock NAME",
 		SuggestFor: []string{"free", "delete", "del", "rm"},
 		Short:      "Free a lock, no matter who holds it",
-		Long: `unlock frees the lock and wakes its waiters. It asks before, unless --force is
-given. It does not stop the holder: a Redlatch client usually notices the loss
-within 11 seconds, and Redisson does not tell its caller. So two owners can be
-at work. Stop the holder first, if you can.
+		Long: `unlock frees the lock and wakes its waiters. It asks for confirmation unless
+--force is given. It does not stop the holder: a Redlatch client usually notices
+the loss within 11 seconds, and Redisson never tells its caller. Two owners may
+therefore be working at once, so stop the holder first if you can.
 
 With --permit, it frees one permit of the semaphore NAME in the same way.
-"redlatch inspect NAME" lists the ids, of Go and of any release of Redisson.
+"redlatch inspect NAME" lists the permit IDs, from Go and any Redisson release.
 
-The exit code is 0 if the lock was freed, and 1 if nobody held it, if it got
-another holder meanwhile, or if the answer was no.`,
+The exit code is 0 if the lock was freed, and 1 if nobody held it, if its holder
+changed in the meantime, or if you answered no.`,
 		Example: "  redlatch unlock order:1001\n  redlatch unlock --force --json order:1001\n" +
 			"  redlatch unlock --permit 5f0c1b7e9a3d4c68b2e7d90a41c6f853 exports",
 		Args:              cli.OneName,
@@ -47,17 +47,17 @@ another holder meanwhile, or if the answer was no.`,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
 	f.Register(cmd, "print a JSON object")
-	cmd.Flags().BoolVarP(&f.force, "force", "f", false, "do not ask")
-	cmd.Flags().StringVar(&f.permit, "permit", "", "free the permit with this `id` of the semaphore NAME, instead of a lock")
+	cmd.Flags().BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
+	cmd.Flags().StringVar(&f.permit, "permit", "", "free the permit with this `id` in the semaphore NAME, instead of a lock")
 	return cmd
 }
 
 func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error {
 	if f.Changed("permit") && !locks.IsPermitID(f.permit) {
-		return cli.Usagef("--permit is %s; an id has 32 hexadecimal digits, as redlatch inspect lists them", printable.Argument(f.permit))
+		return cli.Usagef("--permit is %s; must be an ID of 32 hexadecimal digits, as listed by redlatch inspect", printable.Argument(f.permit))
 	}
 	if !f.force && (f.AsJSON || !cli.CanAnswer(std.In)) {
-		return cli.Usagef("unlock asks before it frees a lock, which needs a terminal and no --json; to free it without a question, add --force")
+		return cli.Usagef("unlock cannot ask for confirmation without a terminal or with --json; to free the lock without confirmation, add --force")
 	}
 	servers, name, err := f.OpenAt(ctx, std, name)
 	if err != nil {
@@ -71,7 +71,7 @@ func (f *unlockFlags) run(ctx context.Context, std cli.Stdio, name string) error
 	case f.permit != "":
 		return f.freePermit(ctx, std, servers, &d)
 	case d.Kind == locks.NoLock:
-		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is no lock; nothing was changed", printable.Text(name)))
+		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is not a lock; nothing was changed", printable.Text(name)))
 	case d.Counter != nil:
 		return noLock(servers, &d)
 	case len(d.Holders) > 0 && !f.force:
@@ -109,7 +109,7 @@ func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *lo
 	var err error
 	switch {
 	case len(d.Holders) > 0 || d.Queued > 0:
-		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is a lock, and has no permits; nothing was changed", name))
+		return cli.Exit(cli.ExitFailed, fmt.Errorf("the key %s is a lock and has no permits; nothing was changed", name))
 	case d.Kind == locks.Permits:
 		p, held, err = servers.Permit(ctx, d, f.permit)
 	}
@@ -137,9 +137,9 @@ func (f *unlockFlags) freePermit(ctx context.Context, std cli.Stdio, servers *lo
 
 // noLock returns the error for an attempt to unlock a semaphore or a latch.
 func noLock(servers *locks.Servers, d *locks.Details) error {
-	text := fmt.Sprintf("the key %s is %s, and no lock; nothing was changed", printable.Text(d.Name), d.Kind.Noun())
+	text := fmt.Sprintf("the key %s is %s, not a lock; nothing was changed", printable.Text(d.Name), d.Kind.Noun())
 	if len(d.Permits) > 0 {
-		text += "; to free one permit, add --permit with an id from: " + servers.Command("inspect", d.Name)
+		text += "; to free one permit, add --permit with an ID from: " + servers.Command("inspect", d.Name)
 	}
 	return cli.Exit(cli.ExitFailed, errors.New(text))
 }
@@ -158,7 +158,7 @@ func confirm(std cli.Stdio, d *locks.Details) error {
 // agrees asks the user whether to free the lock or permit, and returns an error unless the answer
 // is yes.
 func agrees(std cli.Stdio) error {
-	fmt.Fprint(std.Err, "Free it? The holder is not stopped. [y/N] ")
+	fmt.Fprint(std.Err, "Free it? This does not stop the holder. [y/N] ")
 	answer, _ := bufio.NewReader(std.In).ReadString('\n') // EOF counts as "no"
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return cli.Exit(cli.ExitFailed, errors.New("nothing was changed"))
@@ -193,7 +193,7 @@ func (f *unlockFlags) report(out io.Writer, done unlocked, text string) (err err
 
 func sayUnnotified(std cli.Stdio, done free.Result) {
 	if done.Unnotified != "" {
-		std.Say("the server refused to wake the waiters, so they notice it later: " + done.Unnotified)
+		std.Say("the server refused to wake the waiters, so they will notice the release later: " + done.Unnotified)
 	}
 }
 

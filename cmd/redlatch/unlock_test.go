@@ -63,7 +63,7 @@ func TestUnlockFreesNothingByMistake(t *testing.T) {
 	server.Do(t, "HSET", "user", "name", "x")
 	code, _, stderr := here(t, "unlock", "--force", "--redis", server.URL(), "user")
 	require.Equal(t, cli.ExitFailed, code)
-	require.Contains(t, stderr, "is no lock; nothing was changed")
+	require.Contains(t, stderr, "is not a lock; nothing was changed")
 
 	hold := fixture.Take(t, rlock.New(c, "job"))
 	code, _, stderr = here(t, "unlock", "--redis", server.URL(), "job")

@@ -55,8 +55,8 @@ func TestDatabaseZeroMustAgreeWithTheFileAndTheAddress(t *testing.T) {
 }
 
 func TestFlagThatTurnsTheFileOffSaysSoInOneLine(t *testing.T) {
-	const line = "--database turns $REDLATCH_CONFIG off, so $REDLATCH_REDIS is used; " +
-		"leave the flag out to use the file, or name the servers with --redis"
+	const line = "--database disables $REDLATCH_CONFIG, so $REDLATCH_REDIS is used; " +
+		"omit the flag to use the file, or specify the servers with --redis"
 	url := redistest.Start(t).URL()
 	t.Setenv(cli.EnvRedis, url)
 	_, stderr := exits(t, 0, strings.Fields("run --database 2 job -- true")...)
@@ -78,7 +78,7 @@ func TestFlagThatTurnsTheFileOffSaysSoInOneLine(t *testing.T) {
 func TestErrorNamesTheVariableThatHasTheMistake(t *testing.T) {
 	for address, want := range map[string]string{
 		"nowhere":                  `$REDLATCH_REDIS is "nowhere"`,
-		"127.0.0.1:1,127.0.0.1:2":  "$REDLATCH_REDIS names 2 servers",
+		"127.0.0.1:1,127.0.0.1:2":  "$REDLATCH_REDIS lists 2 servers",
 		"redis://:a,b@127.0.0.1:1": "$REDLATCH_REDIS has a comma",
 		"redis://app@127.0.0.1:1":  "the user in $REDLATCH_REDIS is set without a password",
 	} {

@@ -25,7 +25,7 @@ func newVersion(std cli.Stdio) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
-		Short: "Say what this program was built from",
+		Short: "Print version and build information",
 		Args:  cli.NoArgs,
 		RunE:  func(*cobra.Command, []string) error { return printVersion(std.Out, thisBuild(), asJSON) },
 	}
@@ -68,10 +68,10 @@ func printVersion(out io.Writer, b build, asJSON bool) error {
 	if b.Revision != "" {
 		line += " (revision " + b.Revision
 		if b.Time != "" {
-			line += " of " + b.Time
+			line += " from " + b.Time
 		}
 		if b.Modified {
-			line += ", with changes"
+			line += ", modified"
 		}
 		line += ")"
 	}

@@ -25,39 +25,39 @@ func newWatch(std cli.Stdio) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch NAME",
 		Short: "Show what happens to a lock, a semaphore or a latch",
-		Long: `watch prints a line for each change of a lock, a semaphore or a latch, until
-Ctrl-C. It reads the key after each message, and every --every. So it can miss a
-hold that is shorter than that.
+		Long: `watch prints a line for each change to a lock, semaphore or latch until you press
+Ctrl-C. It reads the key after each message and at the interval set by --every,
+so it can miss a hold that is shorter than that.
 
-  held          an owner or a permit was there when watch started
-  acquired      an owner has got the lock, or somebody has got a permit
+  held          an owner or permit was already present when watch started
+  acquired      an owner acquired the lock, or someone acquired a permit
   renewed       the lease was renewed
-  released      the owner or the permit is gone: released, lost or expired
-  count         the owner's hold count has changed
-  detached      a ticket has taken over; the lock was not free in between
-  resumed       an owner or a permit has taken over from a ticket, likewise
-  queued        a waiter has joined the queue of a fair lock
-  left          a waiter has left that queue
-  owners        how many owners hold the lock, if they are too many to list
-  queue         how many waiters are in the queue, if they are 100 or more
-  value         the free permits of a semaphore, or the count of a latch
-  total         the total of an expirable semaphore
-  permits       how many of its permits are held, if they are 100 or more
-  waiting       how many clients wait for a semaphore or a latch
-  opened        a latch for which somebody waited is open
-  deleted       any other number is gone
+  released      the owner or permit is gone: released, lost or expired
+  count         the owner's hold count changed
+  detached      a ticket took over; the lock was not free in between
+  resumed       an owner or permit took over from a ticket, again without a gap
+  queued        a waiter joined a fair lock's queue
+  left          a waiter left that queue
+  owners        how many owners hold the lock, if there are too many to list
+  queue         how many waiters are in the queue, if there are 100 or more
+  value         a semaphore's free permits, or a latch's count
+  total         an expirable semaphore's total permits
+  permits       how many of its permits are held, if there are 100 or more
+  waiting       how many clients are waiting for a semaphore or latch
+  opened        a latch that had waiters opened
+  deleted       any other counter was deleted
   message       the waiters were woken
-  failed        the server has stopped answering
-  answered      the server answers again
-  unsubscribed  watch has lost its subscription to the messages
-  subscribed    watch gets the messages again
+  failed        the server stopped responding
+  answered      the server is responding again
+  unsubscribed  watch lost its subscription to the messages
+  subscribed    watch is receiving the messages again
 
 watch reads about 100 holders, 100 waiters, and 1000 values of a grouped lock.
-Beyond that, it reports numbers, and not each owner that comes or goes.
+Beyond that, it reports counts rather than each owner that comes or goes.
 
-A message does not mean that the lock is free. A ticket that is made or resumed
-with a shorter lease sends one too, so that the waiters learn of the earlier end.
-On a cluster with SPUBLISH, watch sees no messages of fair locks, semaphores and
+A message does not mean that the lock is free. Creating or resuming a ticket with
+a shorter lease also sends one, so that waiters learn of the earlier expiry. On a
+cluster with SPUBLISH, watch sees no messages for fair locks, semaphores or
 latches.`,
 		Example:           "  redlatch watch order:1001\n  redlatch watch --json --for 1m order:1001 | jq -r .event | sort | uniq -c",
 		Args:              cli.OneName,
@@ -65,7 +65,7 @@ latches.`,
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },
 	}
 	f.Register(cmd, "print a JSON object for each event, one per line")
-	cmd.Flags().DurationVar(&f.often, "every", 200*time.Millisecond, "how often to look at the lock")
+	cmd.Flags().DurationVar(&f.often, "every", 200*time.Millisecond, "how often to poll the lock")
 	cmd.Flags().DurationVar(&f.length, "for", 0, "stop after this time (default: never)")
 	return cmd
 }
@@ -73,7 +73,7 @@ latches.`,
 func (f *watchFlags) run(ctx context.Context, std cli.Stdio, name string) error {
 	const shortest = 10 * time.Millisecond
 	if f.often < shortest || f.length < 0 {
-		return cli.Usagef("--every is %v and --for is %v; allowed are %v or more, and no negative time", f.often, f.length, shortest)
+		return cli.Usagef("--every is %v and --for is %v; --every must be at least %v, and --for cannot be negative", f.often, f.length, shortest)
 	}
 	ctx, finish := cli.Interruptible(ctx)
 	defer finish()
@@ -83,7 +83,7 @@ func (f *watchFlags) run(ctx context.Context, std cli.Stdio, name string) error 
 	}
 	defer servers.Close()
 	if key := f.MappedName(name); key != "" {
-		std.Say(target.MappedText(name, key) + " To watch that: " + servers.Command("watch", key))
+		std.Say(target.MappedText(name, key) + " To watch that key: " + servers.Command("watch", key))
 	}
 	limited, cancel := cli.CancelAfter(ctx, f.length)
 	defer cancel()

@@ -17,7 +17,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 // OneName is cobra.ExactArgs(1) with a better error.
 func OneName(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 {
-		return Usagef("%s needs the name of one lock, not %s; see %s --help", cmd.CommandPath(), printable.Count(len(args), "argument"), cmd.CommandPath())
+		return Usagef("%s needs one lock name, not %s; see %s --help", cmd.CommandPath(), printable.Count(len(args), "argument"), cmd.CommandPath())
 	}
 	return nil
 }

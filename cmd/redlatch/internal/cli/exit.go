@@ -25,23 +25,23 @@ const (
 
 // ExitCodesHelp is the list of exit codes in the help texts.
 const ExitCodesHelp = `Exit codes:
-  0      all is well; for "run": the command's own exit code 0
+  0      success; for "run", the command itself exited with 0
   1      inspect: no holder, no permit of an expirable semaphore, no fair queue
          unlock, fair drop: nothing was changed
-         demo: the lock did not work, or no worker got it
-         doctor: there is a warning; with --lock: Java was not seen
-  2      doctor: there is an error; with --lock: Java takes another lock
-  64     wrong arguments; also a damaged ticket, or --permits that is not the
-         semaphore's total
-  69     the server (for demo --java: the JVM) can't be reached, or refuses
-  75     run, acquire: the lock was not acquired; ls: there was not enough time
-  76     run: the lock ended before the command; the command was stopped, or ran
-         on without the lock
-         release, extend, run --ticket: the ticket holds nothing any more
-  126    run: the command can't be executed
+         demo: the lock did not work, or no worker acquired it
+         doctor: there are warnings; with --lock: Java was not seen
+  2      doctor: there are errors; with --lock: Java takes a different lock
+  64     invalid arguments, including a damaged ticket, or a --permits value
+         that differs from the semaphore's total
+  69     the server (for demo --java, the JVM) is unreachable or refuses requests
+  75     run, acquire: the lock was not acquired; ls: the scan timed out
+  76     run: the lock ended before the command did; the command was stopped, or
+         kept running without the lock
+         release, extend, run --ticket: the ticket no longer holds anything
+  126    run: the command cannot be executed
   127    run: the command was not found
-  128+n  signal n ended the command under "run", or redlatch itself
-All others are the exit code of the command under "run".`
+  128+n  signal n terminated the command under "run", or redlatch itself
+Any other code is the exit code of the command under "run".`
 
 // ExitError is an error with an exit code. If err is nil, nothing is written to stderr.
 type ExitError struct {

@@ -11,7 +11,7 @@ import (
 // SignalError is the cause of a context that a signal has cancelled.
 type SignalError struct{ Signal os.Signal }
 
-func (e *SignalError) Error() string { return "ended by signal: " + e.Signal.String() }
+func (e *SignalError) Error() string { return "stopped by signal: " + e.Signal.String() }
 
 // ExitCode returns the exit code that shells report for a signal.
 func (e *SignalError) ExitCode() int {

@@ -42,21 +42,21 @@ var topologyFlags = []string{"redis", "cluster", "sentinel", "database"}
 func (c *Flags) Register(cmd *cobra.Command, redisUsage string) {
 	flags := cmd.Flags()
 	c.flags = flags
-	flags.StringArrayVar(&c.redis, "redis", nil, redisUsage+"; for --cluster or --sentinel several, separated by commas")
+	flags.StringArrayVar(&c.redis, "redis", nil, redisUsage+"; with --cluster or --sentinel, a comma-separated list")
 	flags.BoolVar(&c.cluster, "cluster", false, "the servers are a cluster; --redis needs only some of its nodes")
-	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis has the addresses of the sentinels")
-	flags.BoolVar(&c.primary, "primary", false, "the one address of --redis or --config leads to a master with replicas, as a primary endpoint does; a server that hides them is reported")
-	flags.BoolVar(&c.syncedSlavesOff, "synced-slaves-off", false, "do not wait until a replica has a lock; after a failover, the lock can then have two owners")
-	flags.IntVar(&c.database, "database", 0, "`number` of the database, if it is not in --redis; any but 0 turns $"+cli.EnvConfig+" off")
-	flags.StringVar(&c.username, "username", "", "user `name` (default: that of --config); needs a password")
-	flags.StringVar(&c.passwordFile, "password-file", "", "`file` with the password (default: the password that --config has for this user, else $"+cli.EnvPassword+")")
+	flags.StringVar(&c.sentinel, "sentinel", "", "use the master with this `name`; --redis lists the sentinels' addresses")
+	flags.BoolVar(&c.primary, "primary", false, "the single address in --redis or --config points to a master with replicas, such as a primary endpoint; a server that hides them is reported")
+	flags.BoolVar(&c.syncedSlavesOff, "synced-slaves-off", false, "do not wait for locks to reach a replica; a lock can then have two owners after a failover")
+	flags.IntVar(&c.database, "database", 0, "database `number`, if it is not in --redis; any value other than 0 disables $"+cli.EnvConfig)
+	flags.StringVar(&c.username, "username", "", "user `name` (default: from --config); requires a password")
+	flags.StringVar(&c.passwordFile, "password-file", "", "`file` containing the password (default: this user's password in --config, else $"+cli.EnvPassword+")")
 	flags.StringVar(&c.ca, "tls-ca", "", "PEM `file` with the certificate authorities for rediss:// (default: the system's)")
-	flags.StringVar(&c.cert, "tls-cert", "", "PEM `file` with the client's certificate, for servers that demand one")
-	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the key of --tls-cert")
-	flags.StringVar(&c.serverName, "tls-server-name", "", "the `name` in the server's certificate, if it is not the one in the address")
-	flags.BoolVar(&c.insecure, "tls-insecure", false, "accept any certificate of the server, and warn; prefer --tls-ca")
-	flags.StringVar(&c.file, "config", "", "the redisson.yaml, application.yml or application.properties `file` of a Java service, for every topology; replaces --redis, --cluster, --sentinel and --database (default $"+cli.EnvConfig+", unless one of these flags replaces it; not for demo)")
-	flags.Var((*commaList)(&c.profiles), "profile", "the active `profiles` of Spring for --config, separated by commas (default $SPRING_PROFILES_ACTIVE, else those of the file)")
+	flags.StringVar(&c.cert, "tls-cert", "", "PEM `file` with the client certificate, for servers that require one")
+	flags.StringVar(&c.key, "tls-key", "", "PEM `file` with the private key for --tls-cert")
+	flags.StringVar(&c.serverName, "tls-server-name", "", "the `name` in the server's certificate, if it differs from the address")
+	flags.BoolVar(&c.insecure, "tls-insecure", false, "accept any server certificate, with a warning; prefer --tls-ca")
+	flags.StringVar(&c.file, "config", "", "a Java service's redisson.yaml, application.yml or application.properties `file`, for any topology; replaces --redis, --cluster, --sentinel and --database (default $"+cli.EnvConfig+", unless one of these flags replaces it; demo ignores the variable)")
+	flags.Var((*commaList)(&c.profiles), "profile", "comma-separated active Spring `profiles` for --config (default $SPRING_PROFILES_ACTIVE, else those set in the file)")
 	c.java.register(flags)
 	cmd.MarkFlagsMutuallyExclusive("cluster", "sentinel")
 	cmd.MarkFlagsMutuallyExclusive("tls-insecure", "tls-ca")
@@ -94,9 +94,9 @@ func (c *Flags) configWith(mapper func(string) string, warn func(string)) (confi
 	if c.file != "" {
 		read = func() (config.Config, error) { return c.fromFile(warn) }
 	} else if len(c.profiles) > 0 {
-		return config.Config{}, cli.Usagef("--profile has no effect without --config; add the application.yml of the Java service")
+		return config.Config{}, cli.Usagef("--profile has no effect without --config; pass the Java service's application.yml")
 	} else if flag := c.java.given(); flag != "" {
-		return config.Config{}, cli.Usagef("--%s has no effect without --config; add the application.yml of the Java service", flag)
+		return config.Config{}, cli.Usagef("--%s has no effect without --config; pass the Java service's application.yml", flag)
 	}
 	cfg, err := read()
 	if err != nil {
@@ -104,7 +104,7 @@ func (c *Flags) configWith(mapper func(string) string, warn func(string)) (confi
 	}
 	if c.primary {
 		if cfg.Servers = cfg.Servers.AsPrimary(); cfg.Servers.Mode() != config.ModeMasterSlave {
-			return config.Config{}, cli.Usagef("--primary is for one address that leads to the master; leave it out with a %v topology", cfg.Servers.Mode())
+			return config.Config{}, cli.Usagef("--primary is for a single address that points to the master; omit it with a %v topology", cfg.Servers.Mode())
 		}
 	}
 	if c.syncedSlavesOff {
@@ -135,9 +135,9 @@ func (c *Flags) fromFlags() (config.Config, error) {
 	case c.cluster:
 		cfg.Servers = config.Cluster(addresses...)
 	case len(addresses) > 1 && c.primary:
-		return config.Config{}, cli.Usagef("%s names %d servers; --primary takes only the address that leads to the master", c.source(), len(addresses))
+		return config.Config{}, cli.Usagef("%s lists %d servers; --primary takes only the address that points to the master", c.source(), len(addresses))
 	case len(addresses) > 1:
-		return config.Config{}, cli.Usagef("%s names %d servers; add --cluster or --sentinel NAME, "+
+		return config.Config{}, cli.Usagef("%s lists %d servers; add --cluster or --sentinel NAME, "+
 			"or use --config FILE for other topologies", c.source(), len(addresses))
 	default:
 		cfg.Servers = config.Single(addresses[0])
@@ -154,7 +154,7 @@ func (c *Flags) addresses() ([]string, error) {
 		for i, address := range strings.Split(value, ",") {
 			if i > 0 && (strings.Contains(address, "@") || strings.Contains(value, "?")) && !strings.Contains(address, "://") {
 				return nil, cli.Usagef("%s has a comma in an address; write %%2C for a comma in a password, "+
-					"and a scheme before each address", c.source())
+					"and put a scheme before each address", c.source())
 			}
 			if strings.Contains(address, "=") && !strings.Contains(address, "://") {
 				// The commas separate the options of a connection string, and no servers. Package
@@ -172,7 +172,7 @@ func (c *Flags) addresses() ([]string, error) {
 // flagOf maps a field of config.Config to the flag that sets the field.
 var flagOf = map[string]string{ //nolint:gosec // names of flags, and no secrets
 	"Servers": "--redis", "Username": "--username", "Password": "--password-file or " + cli.EnvPassword, "TLS": "--tls-ca", "OwnerLabel": "--label",
-	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database of --redis or --database",
+	"LockWatchdogTimeout": "--watchdog-timeout", "Database": "the database in --redis or --database",
 	"SentinelUsername": "the user in --redis", "SentinelPassword": "the password in --redis",
 	"TokenIdleAfter": "--token-idle-after", "RestartDelay": "--restart-delay",
 }

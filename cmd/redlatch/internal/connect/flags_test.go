@@ -38,7 +38,7 @@ func TestFlagThatTurnsTheFileOffNamesTheDefaultServer(t *testing.T) {
 		_, err := c.Config(func(text string) { warnings = append(warnings, text) })
 		require.NoError(t, err)
 		require.Len(t, warnings, 1)
-		require.Contains(t, warnings[0], "turns $REDLATCH_CONFIG off, so "+server+" is used")
+		require.Contains(t, warnings[0], "disables $REDLATCH_CONFIG, so "+server+" is used")
 	}
 }
 
@@ -48,7 +48,7 @@ func TestOpenSaysHowToNameAServerWhenItHasGuessedOne(t *testing.T) {
 	f.Register(&cobra.Command{}, "")
 	f.redis, f.origin = []string{"127.0.0.1:1"}, fromDefault
 	_, err := f.Open(t.Context(), cli.Stdio{})
-	require.ErrorContains(t, err, "name another server with --redis")
+	require.ErrorContains(t, err, "specify another server with --redis")
 }
 
 func TestAskedPasswordReplacesTheHiddenOneInAQuery(t *testing.T) {

@@ -13,23 +13,23 @@ const (
 	// defaultSentinel is the default address if --sentinel is set.
 	defaultSentinel = "redis://127.0.0.1:26379"
 	// ServerUsage is the usual help text of --redis.
-	ServerUsage = "`URL` of the server (default: the file of $" + cli.EnvConfig + ", else $" + cli.EnvRedis + ", else " + defaultRedis + ")"
+	ServerUsage = "`URL` of the server (default: the file in $" + cli.EnvConfig + ", else $" + cli.EnvRedis + ", else " + defaultRedis + ")"
 )
 
 // OrderHelp says which flag, variable or file wins.
-const OrderHelp = `All commands find the servers by the same flags. The first of these counts:
+const OrderHelp = `All commands use the same flags to find the servers. The first match wins:
   1. --redis or --config
-  2. $` + cli.EnvConfig + `, the file of a Java service, unless --cluster, --sentinel
-     or a --database other than 0 is given
+  2. $` + cli.EnvConfig + `, a Java service's config file, unless --cluster,
+     --sentinel or a --database other than 0 is given
   3. $` + cli.EnvRedis + `
   4. ` + defaultRedis + `, or port 26379 with --sentinel
 demo ignores 2 to 4.
 
---username, --codec and --name-prefix win over a file. The password is that of
---password-file, else that of the file, else $` + cli.EnvPassword + `. If --username
-names another user than the file does, the variable comes before the file. A
-log-in or a database in the URL of --redis or $` + cli.EnvRedis + ` must agree with
-these flags and that password. --database 0 must agree with the file too.`
+--username, --codec and --name-prefix override the file. The password comes from
+--password-file, then the config file, then $` + cli.EnvPassword + `. If --username
+differs from the file's user, the variable takes precedence over the file.
+Credentials or a database in the --redis or $` + cli.EnvRedis + ` URL must match these
+flags and that password. --database 0 must also match the file.`
 
 // origin says where [Flags.Locate] has found the servers.
 type origin int
@@ -108,7 +108,7 @@ func (c *Flags) warnIfDisplaced(warn func(string)) {
 	if c.origin == fromDefault {
 		used = c.redis[0]
 	}
-	warn(fmt.Sprintf("%s turns $%s off, so %s is used; leave the flag out to use the file, or name the servers with --redis",
+	warn(fmt.Sprintf("%s disables $%s, so %s is used; omit the flag to use the file, or specify the servers with --redis",
 		c.displacedBy, cli.EnvConfig, used))
 }
 
@@ -117,7 +117,7 @@ func (c *Flags) warnIfDisplaced(warn func(string)) {
 func (c *Flags) checkDatabaseZero(cfg config.Config) error {
 	complete, err := cfg.WithDefaults()
 	if err == nil && c.Changed("database") && complete.Database != c.database {
-		return cli.Usagef("--database is %d, but %s has database %d; leave the flag out, or name a server without that database in --redis",
+		return cli.Usagef("--database is %d, but %s has database %d; omit the flag, or specify a server without that database in --redis",
 			c.database, c.source(), complete.Database)
 	}
 	return cli.Exit(cli.ExitUsage, err)

@@ -19,7 +19,7 @@ func (c *Flags) password() (string, error) {
 	}
 	content, err := readFile(c.passwordFile)
 	if err != nil {
-		return "", cli.Usagef("--password-file can't be read: %w", err)
+		return "", cli.Usagef("--password-file cannot be read: %w", err)
 	}
 	password := strings.TrimRight(string(content), "\r\n")
 	if password == "" {
@@ -44,7 +44,7 @@ func (c *Flags) logIn(cfg config.Config, warned []config.Warning) (config.Config
 	}
 	cfg.Username, cfg.Password = c.over(cfg.Username, cfg.Password, password)
 	if c.lacksPassword(cfg, warned) {
-		return config.Config{}, cli.Usagef("%s has no password that can be used here; give it by --password-file or $%s", c.file, cli.EnvPassword)
+		return config.Config{}, cli.Usagef("%s has no usable password; supply one with --password-file or $%s", c.file, cli.EnvPassword)
 	}
 	return cfg, nil
 }

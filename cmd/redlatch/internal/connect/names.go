@@ -17,8 +17,8 @@ type nameFlags struct {
 // the Java code has it. [Flags.MappedConfig] applies these flags.
 func (c *Flags) RegisterNames(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&c.names.prefix, "name-prefix", "", "put this `prefix` before the name, unless it starts with it (default: the name mapper of --config)")
-	flags.BoolVar(&c.names.unmapped, "unmapped-names", false, "the name is the one in Redis, whatever name mapper --config has; with --map, it must have none")
+	flags.StringVar(&c.names.prefix, "name-prefix", "", "prepend this `prefix` to the name, unless it is already there (default: the name mapper in --config)")
+	flags.BoolVar(&c.names.unmapped, "unmapped-names", false, "treat the name as the key in Redis, ignoring any name mapper in --config; with --map, the file must not have one")
 	cmd.MarkFlagsMutuallyExclusive("name-prefix", "unmapped-names")
 }
 
@@ -32,7 +32,7 @@ func (c *Flags) MappedConfig(warn func(string)) (config.Config, error) {
 	case c.names.unmapped && c.ofMap():
 		cfg, err := c.configWith(nil, warn)
 		if err == nil && cfg.NameMapper != nil {
-			return config.Config{}, cli.Usagef("%s has a name mapper, so leave out --unmapped-names; %s", c.file, mapperOfMap)
+			return config.Config{}, cli.Usagef("%s has a name mapper, so omit --unmapped-names; %s", c.file, mapperOfMap)
 		}
 		return cfg, err
 	case c.names.unmapped:
@@ -40,16 +40,16 @@ func (c *Flags) MappedConfig(warn func(string)) (config.Config, error) {
 	case c.names.prefix != "":
 		return c.configWith(config.PrefixMapper(c.names.prefix), warn)
 	case c.flags.Changed("name-prefix") && c.ofMap():
-		return config.Config{}, cli.Usagef("--name-prefix is empty; give a prefix, or leave out the flag")
+		return config.Config{}, cli.Usagef("--name-prefix is empty; pass a prefix, or omit the flag")
 	case c.flags.Changed("name-prefix"): // probably a variable of the shell that is not set
-		return config.Config{}, cli.Usagef("--name-prefix is empty; give a prefix, or --unmapped-names for none")
+		return config.Config{}, cli.Usagef("--name-prefix is empty; pass a prefix, or use --unmapped-names for none")
 	}
 	return c.configWith(nil, warn)
 }
 
 // mapperOfMap is the advice for an unknown name mapper with --map. Java applies the mapper to the
 // map's name and again to the lock's name, so --unmapped-names can't produce the right key.
-const mapperOfMap = "--map needs the real mapper, because Java applies it twice: give --name-prefix with the prefix that Java adds; " +
+const mapperOfMap = "--map needs the real mapper, because Java applies it twice: pass --name-prefix with the prefix that Java adds; " +
 	"if Java really has no mapper, use --redis, or a copy of the file without that key"
 
 func (c *Flags) ofMap() bool { return c.flags != nil && c.flags.Changed("map") }

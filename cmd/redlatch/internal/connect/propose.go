@@ -64,12 +64,12 @@ func flagWords(f *pflag.Flag) (words []string) {
 // askPassword reads a password from stdin, and substitutes it for "xxxxx" in the addresses.
 func (c *Flags) askPassword(std cli.Stdio) error {
 	if all := strings.Join(c.redis, ","); !strings.Contains(all, printable.Hidden) && !strings.Contains(all, printable.HiddenInQuery) {
-		return cli.Usagef("--askpass asks for the password that an address of --redis has as xxxxx, but none has that; " +
+		return cli.Usagef("--askpass needs a --redis address with xxxxx in place of the password; " +
 			"write it as redis://user:xxxxx@host, or use --password-file")
 	}
 	var password string
 	if f, is := std.In.(*os.File); is && cli.CanAnswer(f) {
-		fmt.Fprint(std.Err, "Password of --redis: ")
+		fmt.Fprint(std.Err, "Password for --redis: ")
 		typed, _ := term.ReadPassword(int(f.Fd())) // an error leaves the password empty
 		fmt.Fprintln(std.Err)
 		password = string(typed)
@@ -77,7 +77,7 @@ func (c *Flags) askPassword(std cli.Stdio) error {
 		password, _ = bufio.NewReader(std.In).ReadString('\n') // EOF without a newline is fine
 	}
 	if password = strings.TrimRight(password, "\r\n"); password == "" {
-		return cli.Usagef("--askpass has got no password; type it in a terminal, or give it as the first line of the input")
+		return cli.Usagef("--askpass received no password; type it in a terminal, or pass it on the first line of stdin")
 	}
 	var escaped strings.Builder
 	for _, b := range []byte(password) {

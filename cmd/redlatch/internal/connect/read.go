@@ -19,7 +19,7 @@ func readFile(path string) ([]byte, error) {
 	defer file.Close()
 	content, err := io.ReadAll(io.LimitReader(file, maxFlagFile+1))
 	if len(content) > maxFlagFile {
-		return nil, fmt.Errorf("%s has more than %d bytes, which is the limit; check the path", path, maxFlagFile)
+		return nil, fmt.Errorf("%s exceeds the limit of %d bytes; check the path", path, maxFlagFile)
 	}
 	return content, err
 }

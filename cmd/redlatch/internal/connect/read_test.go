@@ -29,6 +29,6 @@ func TestFileOfAFlagHasALimit(t *testing.T) {
 		"--tls-key":       (&Flags{cert: small, key: large}).encrypt(&config.Config{}),
 	} {
 		require.ErrorContains(t, err, flag)
-		require.ErrorContains(t, err, "dump.rdb has more than 4194304 bytes", flag)
+		require.ErrorContains(t, err, "dump.rdb exceeds the limit of 4194304 bytes", flag)
 	}
 }

@@ -25,7 +25,7 @@ func (c *Flags) encrypt(cfg *config.Config) error {
 	if c.cert != "" {
 		pair, err := c.keyPair()
 		if err != nil {
-			return cli.Usagef("--tls-cert and --tls-key can't be used: %w", err)
+			return cli.Usagef("--tls-cert and --tls-key cannot be used: %w", err)
 		}
 		cfg.TLS.Certificates = []tls.Certificate{pair}
 	}
@@ -52,11 +52,11 @@ func (c *Flags) keyPair() (tls.Certificate, error) {
 func (c *Flags) authorities() (*x509.CertPool, error) {
 	pem, err := readFile(c.ca)
 	if err != nil {
-		return nil, cli.Usagef("--tls-ca can't be read: %w", err)
+		return nil, cli.Usagef("--tls-ca cannot be read: %w", err)
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, cli.Usagef("--tls-ca is %s, which has no certificate in PEM format", c.ca)
+		return nil, cli.Usagef("--tls-ca is %s, which contains no PEM certificate", c.ca)
 	}
 	return roots, nil
 }
@@ -65,7 +65,7 @@ func (c *Flags) authorities() (*x509.CertPool, error) {
 // another setting turns off the verification of certificates.
 func (c *Flags) warnOfTLS(cfg config.Config, warn func(string)) {
 	if c.insecure {
-		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge answers")
+		warn("--tls-insecure: the server's certificate is not checked, so others on the network can read the password and forge replies")
 	}
 	if complete, err := cfg.WithDefaults(); err != nil || c.ca == "" || !tlsverify.Skipped(complete.TLS) {
 		return

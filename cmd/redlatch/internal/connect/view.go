@@ -26,7 +26,7 @@ type View struct {
 func (v *View) Register(cmd *cobra.Command, jsonUsage string) {
 	v.Flags.Register(cmd, ServerUsage)
 	cmd.Flags().BoolVar(&v.AsJSON, "json", false, jsonUsage)
-	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "ask for the password that --redis has as xxxxx, as in the commands that the tool proposes")
+	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "prompt for the password that is masked as xxxxx in --redis, as in the commands that redlatch suggests")
 }
 
 // Open connects to the servers that the flags or the environment name.
@@ -48,7 +48,7 @@ func (v *View) OpenWith(ctx context.Context, std cli.Stdio, read func(warn func(
 	}
 	servers, err = locks.Open(ctx, v.OpenedConfig, typed)
 	if err != nil && v.origin == fromDefault {
-		err = fmt.Errorf("%w; name another server with --redis, $%s or --config", err, cli.EnvRedis)
+		err = fmt.Errorf("%w; specify another server with --redis, $%s or --config", err, cli.EnvRedis)
 	}
 	return servers, cli.Exit(cli.ExitUnavailable, err)
 }

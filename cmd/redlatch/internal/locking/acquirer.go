@@ -48,7 +48,7 @@ type Options struct {
 	Verbose       bool   // report each step
 	JSON          bool   // write reports as JSON
 	ServerFlags   string // repeated in the commands that reports propose
-	NextStep      string // completes the message "ended by signal, before …"
+	NextStep      string // completes the message "stopped by signal, before …"
 }
 
 // Acquirer acquires and releases one lock or permit, and reports its progress on stderr.

@@ -49,13 +49,13 @@ func (a *Acquirer) throughOutages(ctx context.Context, try attempt) (*redlatch.H
 			return hold, err
 		}
 		if a.wantsProgress() {
-			a.Report(fmt.Sprintf("waiting for up to %v until the server works: %v", a.opts.Outage, cli.Cause(err)))
+			a.Report(fmt.Sprintf("waiting up to %v for the server to recover: %v", a.opts.Outage, cli.Cause(err)))
 		}
 		hold, err = a.waitOutOutage(ctx, try, err)
 		if !mustWait(err) {
 			return hold, err
 		}
-		a.verbosef("the server works again")
+		a.verbosef("the server recovered")
 	}
 }
 
@@ -72,7 +72,7 @@ func (a *Acquirer) waitOutOutage(parent context.Context, try attempt, last error
 	for {
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("%s is over, and the server does not work: %w", flag, cli.Cause(last))
+			return nil, fmt.Errorf("%s elapsed, and the server is still unavailable: %w", flag, cli.Cause(last))
 		case <-time.After(outagePause):
 		}
 		switch hold, err := try(ctx, 0); {
@@ -121,7 +121,7 @@ func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s 
 		a.verbosef("changing the total from %d to %d", total, a.opts.Permits)
 		return s.SetPermits(ctx, a.opts.Permits)
 	case total < 1:
-		return cli.Usagef("%s has a total of %d, not %d, so it lets nobody in; add --resize to change it for all its users",
+		return cli.Usagef("%s has a total of %d, not %d, so nobody can acquire a permit; add --resize to change it for all its users",
 			a.Subject(), total, a.opts.Permits)
 	default:
 		return cli.Usagef("%s has a total of %d, not %d; use --permits %d, or add --resize to change it for all its users",

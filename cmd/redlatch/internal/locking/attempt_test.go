@@ -20,8 +20,8 @@ func TestOutageIsWaitedOutOnlyWithinBothLimits(t *testing.T) {
 		failure string
 	}{
 		"no --outage":    {Options{Wait: noWaitLimit}, 0, redlatch.ErrUnavailable.Error()},
-		"short --outage": {Options{Wait: noWaitLimit, Outage: time.Second}, time.Second, "--outage is over"},
-		"short --wait":   {Options{Wait: time.Second, Outage: time.Hour}, time.Second, "--wait is over"},
+		"short --outage": {Options{Wait: noWaitLimit, Outage: time.Second}, time.Second, "--outage elapsed"},
+		"short --wait":   {Options{Wait: time.Second, Outage: time.Hour}, time.Second, "--wait elapsed"},
 		"long enough":    {Options{Wait: noWaitLimit, Outage: time.Hour}, downFor, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

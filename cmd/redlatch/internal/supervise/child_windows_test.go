@@ -144,7 +144,7 @@ func TestLossKillsTheWholeJobWithoutGrace(t *testing.T) {
 	close(j.hold.lost)
 	require.Equal(t, Outcome{Code: 1, Stopped: ErrEnding}, receive(t, j.outcome))
 	require.True(t, j.workEnds(patience))
-	require.Contains(t, receive(t, j.reports), "the command and its programs are killed")
+	require.Contains(t, receive(t, j.reports), "killing the command and its child processes")
 	require.Empty(t, j.reports)
 }
 
@@ -172,7 +172,7 @@ func TestClosedConsoleKillsTheWholeJobAndIsNoLoss(t *testing.T) {
 	j.signals <- syscall.SIGTERM
 	require.Equal(t, Outcome{Code: 1}, receive(t, j.outcome))
 	require.True(t, j.workEnds(patience))
-	require.Contains(t, receive(t, j.reports), "the console has closed")
+	require.Contains(t, receive(t, j.reports), "the console was closed")
 	require.Empty(t, j.reports)
 }
 

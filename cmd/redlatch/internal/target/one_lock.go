@@ -24,7 +24,7 @@ type KeyFlags struct {
 func (t *KeyFlags) RegisterKey(cmd *cobra.Command, c *connect.Flags) {
 	t.RegisterMap(cmd)
 	c.RegisterNames(cmd)
-	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of the lock of --map: plain, fair, read or write; or semaphore, latch, or permits for its expirable semaphore")
+	cmd.Flags().StringVar(&t.kind, "kind", "plain", "`kind` of lock for --map: plain, fair, read, write, semaphore, latch, or permits (an expirable semaphore)")
 	cli.CompleteFlag(cmd, "kind", "plain", "fair", "read", "write", ticket.Permits, "semaphore", "latch")
 }
 
@@ -61,7 +61,7 @@ func (o *OneLock) OpenAt(ctx context.Context, std cli.Stdio, name string) (*lock
 		return o.OpenMapped(ctx, std, &o.View, name)
 	}
 	if flag := o.FirstChanged(MappingFlags); flag != "" {
-		return nil, "", cli.Usagef("--%s needs --map NAME; without it, give the name that the lock has in Redis", flag)
+		return nil, "", cli.Usagef("--%s needs --map NAME; without it, pass the lock's name in Redis", flag)
 	}
 	servers, err := o.Open(ctx, std)
 	return servers, name, err
@@ -69,7 +69,7 @@ func (o *OneLock) OpenAt(ctx context.Context, std cli.Stdio, name string) (*lock
 
 // MappedText returns a message which says that the name mapper would turn name into key.
 func MappedText(name, key string) string {
-	return fmt.Sprintf("The name mapper of --config is not applied here. What the code calls %s is %s in Redis.", printable.Text(name), printable.Text(key))
+	return fmt.Sprintf("The name mapper in --config is not applied here. The name %s in your code is %s in Redis.", printable.Text(name), printable.Text(key))
 }
 
 // MappedHints returns a hint with the key that the name mapper produces for d.Name, in case the
@@ -79,5 +79,5 @@ func (o *OneLock) MappedHints(servers *locks.Servers, d *locks.Details) []locks.
 	if key == "" || d.Exists() || locks.IsCompanion(d.Name) {
 		return nil
 	}
-	return []locks.Hint{{Text: MappedText(d.Name, key), Purpose: "To see that", Command: servers.Command("inspect", key)}}
+	return []locks.Hint{{Text: MappedText(d.Name, key), Purpose: "To inspect that key", Command: servers.Command("inspect", key)}}
 }
