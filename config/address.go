@@ -11,7 +11,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// Address is the address of one server, as net.Dial takes it.
+// Address is the address of one server, in the form that net.Dial accepts.
 type Address struct {
 	// Network is "tcp" or "unix".
 	Network string
@@ -21,7 +21,7 @@ type Address struct {
 	scheme string
 }
 
-// String returns the address in a form that Single accepts, without user, password and database.
+// String returns the address in a form that Single accepts, without the user, password or database.
 func (a Address) String() string {
 	if a.scheme == "" {
 		return a.Addr

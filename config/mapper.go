@@ -2,8 +2,8 @@ package config
 
 import "strings"
 
-// PrefixMapper returns a Config.NameMapper that puts prefix before each name, unless the name
-// starts with it already. Redisson 4.9's PrefixNameMapper does the same. Many custom Java mappers
+// PrefixMapper returns a Config.NameMapper that prepends prefix to each name, unless the name
+// already starts with it. Redisson 4.9's PrefixNameMapper does the same. Many custom Java mappers
 // always add the prefix; to match such a mapper, write your own function.
 func PrefixMapper(prefix string) func(name string) string {
 	return func(name string) string {
@@ -14,8 +14,9 @@ func PrefixMapper(prefix string) func(name string) string {
 	}
 }
 
-// Unmapped is a Config.NameMapper that returns each name as it is. Set it if a loaded file has a
-// mapper that only Java can run, and the program uses the names that the locks have in Redis.
+// Unmapped is a Config.NameMapper that returns each name unchanged. Use it if a loaded file
+// specifies a mapper that only Java can run, and your program already uses the lock names as they
+// appear in Redis.
 func Unmapped(name string) string { return name }
 
 // missingMapper returns an error if the loaded file has a mapper that only Java can run, and

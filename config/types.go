@@ -11,17 +11,18 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// Delay is a random pause that grows with each retry. It is Redisson's equal jitter. In a Config,
-// the zero Delay selects the default.
+// Delay is a randomised pause that grows with each retry. It implements Redisson's equal jitter
+// strategy. In a Config, the zero Delay selects the default.
 type Delay struct {
-	// Min is the upper bound of the first pause. The bound doubles with each retry, up to Max.
-	// Config.RetryDelay has the ranges and defaults.
+	// Min is the upper bound of the first pause. The bound doubles with each retry, up to Max. See
+	// Config.RetryDelay for the ranges and defaults.
 	Min, Max time.Duration
 }
 
-// Next returns the pause before a retry. The first retry has number 0; a negative number counts as
-// 0. The pause is a random time between half and the whole of Min·2^retry, or of Max if that is
-// less. With the default of 1 s to 2 s, the first pause is 0.5 to 1 s and all others are 1 to 2 s.
+// Next returns the pause before a retry. Retries are numbered from 0; a negative number counts as
+// 0. The pause is a random duration between 50% and 100% of Min·2^retry, or of Max if that is
+// smaller. With the default of 1 s to 2 s, the first pause is 0.5 to 1 s and all others are 1 to 2
+// s.
 func (d Delay) Next(retry int) time.Duration {
 	whole := d.Max
 	if retry = max(retry, 0); retry < 63 && d.Min <= d.Max>>retry {
@@ -45,8 +46,8 @@ func (d Delay) String() string { return d.Min.String() + ".." + d.Max.String() }
 type ShardedSubscriptionMode int
 
 const (
-	// ShardedSubscriptionAuto is the default. It uses sharded messages if the server has them,
-	// which is the case since Redis 7.0.
+	// ShardedSubscriptionAuto is the default. It uses sharded messages if the server supports them,
+	// as Redis 7.0 and later do.
 	ShardedSubscriptionAuto ShardedSubscriptionMode = iota
 	// ShardedSubscriptionOn uses SPUBLISH and SSUBSCRIBE without asking the server.
 	ShardedSubscriptionOn
@@ -56,7 +57,7 @@ const (
 
 var shardedNames = [...]string{"AUTO", "ON", "OFF"}
 
-// String returns Redisson's word: AUTO, ON or OFF. Other values are shown as a number.
+// String returns Redisson's name for the mode: AUTO, ON or OFF. Other values are shown as a number.
 func (m ShardedSubscriptionMode) String() string {
 	if !m.valid() {
 		return "ShardedSubscriptionMode(" + strconv.Itoa(int(m)) + ")"
@@ -72,7 +73,7 @@ func (m ShardedSubscriptionMode) MarshalText() ([]byte, error) {
 	return []byte(shardedNames[m]), nil
 }
 
-// UnmarshalText reads AUTO, ON or OFF, in upper or lower case. Any other text is an error and
+// UnmarshalText parses AUTO, ON or OFF, in upper or lower case. Any other text is an error and
 // leaves m unchanged.
 func (m *ShardedSubscriptionMode) UnmarshalText(text []byte) error {
 	for i, name := range shardedNames {
@@ -86,8 +87,8 @@ func (m *ShardedSubscriptionMode) UnmarshalText(text []byte) error {
 
 func (m ShardedSubscriptionMode) valid() bool { return m >= 0 && int(m) < len(shardedNames) }
 
-// SyncedSlaves says how many replicas must acknowledge an operation before it counts as done (§12
-// of the [protocol]). Use one of the constants or SyncedSlavesAtLeast.
+// SyncedSlaves specifies how many replicas must acknowledge an operation before it counts as done
+// (§12 of the [protocol]). Use one of the constants or SyncedSlavesAtLeast.
 //
 // [protocol]: https://github.com/redlatch/redlatch/blob/main/docs/contributing/wire-protocol.md
 type SyncedSlaves int
@@ -95,20 +96,20 @@ type SyncedSlaves int
 const (
 	// SyncedSlavesAny is the default, as in Redisson. An acquisition waits with WAIT until one
 	// replica acknowledges it. If replicas are alive and none acknowledges, the call fails, and a
-	// new lock is released again. Once all replicas are gone, locks go on without them. A renewal
-	// needs no acknowledgement, nor do most re-entries, nor does the Unlock of a re-entered lock.
-	// So if the only replica lags but still answers, acquisitions fail for as long as it lags.
+	// new lock is released again. Once all replicas are gone, locking continues without them.
+	// Renewals, most re-entries and the Unlock of a re-entered lock need no acknowledgement. If the
+	// only replica lags but still responds, acquisitions fail for as long as it lags.
 	//
-	// A replica is gone when the master has not heard from it for 1 to 2 s. Without sentinels or a
-	// cluster, the pause that [Primary] describes can come first.
+	// A replica is considered gone when the master has not heard from it for 1 to 2 s. Without
+	// sentinels or a cluster, the pause that [Primary] describes can come first.
 	//
-	// One try waits for Config.SlavesSyncTimeout. A call that may wait tries again for
-	// RetryAttempts × (Timeout + RetryDelay.Max), and then returns redlatch.ErrNotReplicated. A
-	// TryLock without a wait also waits for replicas, but tries again only in a failover, for up to
-	// Timeout.
+	// Each attempt waits for Config.SlavesSyncTimeout. A call that is allowed to wait keeps
+	// retrying for RetryAttempts × (Timeout + RetryDelay.Max), and then returns
+	// redlatch.ErrNotReplicated. A non-blocking TryLock also waits for replicas, but retries only
+	// during a failover, for up to Timeout.
 	SyncedSlavesAny SyncedSlaves = 0
-	// SyncedSlavesOff sends no WAIT, so an acquisition takes one round trip. A failover can lose
-	// the lock unnoticed. Redisson's checkLockSyncedSlaves: false still waits, but ignores the
+	// SyncedSlavesOff sends no WAIT, so an acquisition takes one round trip. A failover can
+	// silently lose the lock. Redisson's checkLockSyncedSlaves: false still waits, but ignores the
 	// result.
 	SyncedSlavesOff SyncedSlaves = -1
 
@@ -116,11 +117,11 @@ const (
 	invalidSyncedSlaves = SyncedSlaves(math.MinInt)
 )
 
-// SyncedSlavesAtLeast demands acknowledgements from n replicas, 1 to 1000. If fewer replicas are
-// connected, every operation fails. Some replicas can never be promoted by the sentinels or the
-// cluster, such as a backup tool or a replica with priority 0. Their acknowledgements count only
-// after all other replicas have acknowledged. A tool that announces no port never counts.
-// Config.WithDefaults reports an n that is out of range.
+// SyncedSlavesAtLeast requires acknowledgements from n replicas, where n is between 1 and 1000. If
+// fewer replicas are connected, every operation fails. Some replicas can never be promoted by the
+// sentinels or the cluster, such as a backup tool or a replica with priority 0. Their
+// acknowledgements count only after all other replicas have acknowledged. A tool that does not
+// announce a port never counts. Config.WithDefaults reports an n that is out of range.
 //
 // Renewals need the acknowledgements too, and so does the Unlock of a re-entered lock. Without
 // them, that Unlock still succeeds, and the owner's other holds keep their old ValidUntil.
