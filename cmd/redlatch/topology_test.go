@@ -166,7 +166,7 @@ func TestMistakesAreExplainedWithFlags(t *testing.T) {
 	sentinels := redistest.StartSentinel(t, redistest.WithReplicas(0), redistest.WithSentinelPassword("watch"))
 	sentinel := strings.TrimPrefix(sentinels.Addresses()[0], "redis://")
 	for line, words := range map[string]string{
-		"ls --cluster --redis " + server.Addr():              "leave out --cluster, or name its sentinels with --sentinel",
+		"ls --cluster --redis " + server.Addr():              "omit --cluster, or specify its sentinels with --sentinel",
 		"ls --redis " + node:                                 "add --cluster",
 		"ls --database 99 --redis " + server.Addr():          "check --database",
 		"ls --redis " + guarded.Addr():                       "use --password-file",

@@ -91,36 +91,6 @@ func CodeOf(err error) int {
 // output of a build tool, and keeps its line breaks.
 const joinedLines = 4
 
-// fieldsToFlags rewrites the library's advice about configuration fields as advice about flags. The
-// tests check each pair against a real error of the library.
-var fieldsToFlags = strings.NewReplacer(
-	"use config.Cluster", "add --cluster, or use clusterServersConfig in the file of --config",
-	"use config.Sentinel", "add --sentinel NAME",
-	"use config.Single for it, or config.Sentinel for its sentinels", "leave out --cluster, or name its sentinels with --sentinel",
-	"set Password, and Username if it has several users", "use --password-file or $"+EnvPassword+", and --username if it has several users",
-	"check Username and Password", "check --username and --password-file or $"+EnvPassword+", or the log-in in --redis or --config",
-	"check SentinelUsername and SentinelPassword", "check the user and the password in --redis or --config",
-	"check TLS.RootCAs", "name its file with --tls-ca",
-	"check TLS.Certificates", "use --tls-cert and --tls-key",
-	"use codec.UUIDBefore42 or UUIDSince42", "use --key-type uuid-before-4.2 or uuid-since-4.2",
-	"use the same kind", "name the same kind with --kind",
-	"check Database", "check --database, or the database in --redis or --config",
-	"set TLS.ServerName to one of these", "name one of these with --tls-server-name",
-	"with SyncedSlavesOff", "with --synced-slaves-off",
-	"with Config.AllowEviction", "with --allow-eviction",
-	"RestartDelay prevents it", "--restart-delay prevents it",
-	"RestartDelay needs", "--restart-delay needs",
-	"do not set RestartDelay", "do not set --restart-delay",
-	"; for a redsync or redislock lock, see Config.WaitForStringLocks", "; it may also be a redsync or redislock lock",
-	"if the key is another library's lock, see Config.WaitForStringLocks", "the key may be another library's lock",
-)
-
-// Reword adapts a message of the library to the tool: it drops the prefix "redlatch: ", and names
-// flags in place of configuration fields.
-func Reword(text string) string {
-	return fieldsToFlags.Replace(strings.TrimPrefix(text, "redlatch: "))
-}
-
 // Message formats an error for stderr. It returns "" if the error is only an exit code.
 func Message(err error) string {
 	var coded *ExitError

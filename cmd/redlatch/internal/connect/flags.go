@@ -189,10 +189,7 @@ func (c *Flags) Validate(cfg config.Config) error {
 			if fault.Field == "Username" && c.username == "" {
 				name = "the user in --redis"
 			}
-			allowed := strings.NewReplacer("Username and Password", "--username and --password-file",
-				"Password or in the address, or with Credentials", "--password-file or in the address",
-				"rediss stands for ssl=True", "rediss stands for ssl=True, and rediss://host:port with --password-file works too").Replace(fault.Allowed)
-			return cli.Usagef("%s is %s; %s", strings.Replace(name, "--redis", c.source(), 1), fault.Value, allowed)
+			return cli.Usagef("%s is %s; %s", strings.Replace(name, "--redis", c.source(), 1), fault.Value, cli.RewordAllowed(fault.Allowed))
 		}
 	}
 	return cli.Exit(cli.ExitUsage, err)
