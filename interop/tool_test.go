@@ -124,7 +124,7 @@ func toolFrees(t *testing.T, p pair) {
 		require.NotContains(t, details, "sentinel-")
 	}
 	if p.kind.name == fair.name {
-		require.Regexp(t, "waiter 1 +"+waiter+"\n +listens\\b", details)
+		require.Regexp(t, "waiter 1 +"+waiter+"\n +listening\\b", details)
 	}
 
 	says := tl.watch(p.name)

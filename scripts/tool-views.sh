@@ -104,7 +104,7 @@ shows web-1 importer "2 queued" fenced
 prints redlatch inspect order:1001
 shows "web-1 at 127.0.0.1" "unless it is renewed"
 runs redlatch inspect payment:7
-shows "does not listen" "redlatch fair drop payment:7 $dead"
+shows "not listening" "redlatch fair drop payment:7 $dead"
 runs redlatch fair drop payment:7 $dead
 shows "removed $dead"
 runs redlatch unlock --force report

@@ -43,7 +43,7 @@ func TestUnlockFreesOnePermitByTheCommandThatInspectPrints(t *testing.T) {
 	stdout, _ := exits(t, 0, on(server, "inspect exports")...)
 	require.Regexp(t, "permit +"+oldDigits+"  no lease\n", stdout)
 	require.Contains(t, stdout, hex.EncodeToString([]byte(javaBytes))+"  no lease\n")
-	require.Contains(t, stdout, semaphore.IDs(live)[0]+"  ends in ")
+	require.Contains(t, stdout, semaphore.IDs(live)[0]+"  expires in ")
 	commands := regexp.MustCompile(`(?m)^ +redlatch (unlock .*)$`).FindAllStringSubmatch(stdout, -1)
 	require.Len(t, commands, 3, "none for the live one")
 
@@ -109,7 +109,7 @@ func TestDoctorRecognisesTheSemaphoreOfJava(t *testing.T) {
 		"a prefix":       {held("shop:exports", javaBytes), cli.ExitFaulty, "Use the prefix shop:"},
 		"a database":     {append([]string{"SELECT 3"}, held("exports", javaBytes)...), cli.ExitFaulty, "Use database 3"},
 		"a waiter":       {[]string{"SET exports 0", "SUBSCRIBE redisson_sc:{exports}"}, 0, "the same semaphore"},
-		"a bare number":  {[]string{"SET exports 2", "SET visits:exports 7"}, cli.ExitFailed, "Redis does not say who uses it"},
+		"a bare number":  {[]string{"SET exports 2", "SET visits:exports 7"}, cli.ExitFailed, "Redis does not record who uses it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -125,7 +125,7 @@ func TestDoctorCountsAllDeadWaiters(t *testing.T) {
 
 	code, stdout, stderr := here(t, "doctor", "--no-trial", "--json", "--redis", server.URL())
 	require.Equal(t, cli.ExitFailed, code, stderr)
-	require.Regexp(t, `job: 126 waiters, .* up to 10h\w+ in all`, stdout)
+	require.Regexp(t, `job: 126 waiters, .* up to 10h\w+ in total`, stdout)
 	require.Contains(t, stdout, "redlatch fair drop job "+java+"1 ")
 }
 

@@ -58,11 +58,11 @@ func TestDoctorMeasuresDistanceAndLoadOfASlowServer(t *testing.T) {
 			code, stdout, stderr := here(t, "doctor", "--no-trial", "--config", patientFile(t, relay.URL()))
 			require.Contains(t, stdout, "Opening a TCP connection takes", stderr)
 			if hidesLoad { // the verdict depends on the load of this machine
-				require.Contains(t, stdout, "does not say which share")
+				require.Contains(t, stdout, "does not report how much of its time")
 				return
 			}
 			require.Zero(t, code, stdout)
-			require.Contains(t, stdout, "Scripts take 0 %")
+			require.Contains(t, stdout, "Scripts take 0%")
 		})
 	}
 }

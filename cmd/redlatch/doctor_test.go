@@ -40,9 +40,9 @@ func TestDoctorSaysWhatIsWrongAndHowBad(t *testing.T) {
 		"without a file": {cli.ExitFailed, []string{"warning", "no append-only file"}, nil, nil},
 		"evicts": {cli.ExitFaulty, []string{"error", "maxmemory-policy allkeys-lru", "Set maxmemory-policy to noeviction"}, nil,
 			[]redistest.Option{redistest.WithConfig("maxmemory", "100mb"), redistest.WithConfig("maxmemory-policy", "allkeys-lru")}},
-		"deaf": {cli.ExitFaulty, []string{"can't use all locks", "&redisson_* +publish +subscribe", "those in Java get no message"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
+		"deaf": {cli.ExitFaulty, []string{"lacks permissions that some locks require", "&redisson_* +publish +subscribe", "Java waiters are not notified"}, []string{"--username", "user", "--password-file", write(t, "password", "word")},
 			[]redistest.Option{redistest.WithUser(user + "resetchannels")}},
-		"without rights": {cli.ExitFaulty, []string{" can't use all locks: ", "'hset' command."},
+		"without rights": {cli.ExitFaulty, []string{" lacks permissions that some locks require: ", "'hset' command."},
 			[]string{"--no-trial", "--username", "user", "--password-file", write(t, "password", "word")},
 			[]redistest.Option{redistest.WithUser(user + "allchannels -hset")}},
 	} {
@@ -63,7 +63,7 @@ func TestDoctorAcceptsEitherWayToReadTheClock(t *testing.T) {
 	t.Parallel()
 	server, password := redistest.Start(t), write(t, "password", "word")
 	for without, words := range map[string]string{
-		"-time": "may run all commands", "-pexpireat -persist": "may run all commands", "-time -persist": "'time' command",
+		"-time": "is allowed to run all required commands", "-pexpireat -persist": "is allowed to run all required commands", "-time -persist": "'time' command",
 	} {
 		server.Do(t, strings.Fields("ACL SETUSER user on >word ~* &* +@all "+without)...)
 		_, stdout, _ := here(t, "doctor", "--no-trial", "--redis", "redis://"+server.Addr(), "--username", "user", "--password-file", password)
@@ -82,7 +82,7 @@ func TestDoctorLeavesNothingBehindWhenACommandIsForbidden(t *testing.T) {
 			server.Do(t, "ACL", "SETUSER", command, "on", ">word", "~*", "&*", "+@all", "-"+command)
 			code, stdout, _ := here(t, "doctor", "--redis", "redis://"+server.Addr(), "--username", command, "--password-file", password, "--name", command)
 			require.Equal(t, cli.ExitFaulty, code)
-			require.Contains(t, stdout, "See the rule for users in docs/operations.md")
+			require.Contains(t, stdout, "See the ACL rule in docs/operations.md")
 			fixture.Until(t, func() bool {
 				return !slices.ContainsFunc(fixture.Locks(server.Snapshot(t).Keys()), func(key string) bool { return strings.Contains(key, command+":") })
 			})
@@ -110,7 +110,7 @@ func TestDoctorSaysThatTheMemoryIsFull(t *testing.T) {
 		code, stdout, stderr := here(t, append([]string{"doctor", "--redis", server.URL()}, flags...)...)
 		require.Equal(t, cli.ExitFaulty, code, stderr)
 		require.Contains(t, stdout, "% of its maxmemory")
-		require.Equal(t, 1-len(flags), strings.Count(stdout, "The server's memory is full"))
+		require.Equal(t, 1-len(flags), strings.Count(stdout, "The server is out of memory"))
 		require.NotContains(t, stdout, "docs/operations.md")
 	}
 }
@@ -141,8 +141,8 @@ func TestDoctorNoticesAServiceThatReadsScripts(t *testing.T) {
 	relay.OnRequest(redistest.ManagedProxy(true))
 	code, stdout, stderr := here(t, "doctor", "--config", patientFile(t, relay.URL()))
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
-	require.Contains(t, stdout, "looks at scripts before it runs them")
-	require.Contains(t, stdout, "A fair lock is acquired")
+	require.Contains(t, stdout, "inspects scripts before running them")
+	require.Contains(t, stdout, "A fair lock was acquired")
 }
 
 func TestDoctorFindsOldJavaServicesOnACluster(t *testing.T) {

@@ -23,10 +23,10 @@ func TestInspectShowsADeadlineOnlyForAWaiterThatDoesNotListen(t *testing.T) {
 		left  time.Duration
 		state string
 	}{
-		{java + "1", 10 * time.Minute, "listens"},
-		{holder + "2", 10 * time.Minute, "waits for a hand-off"},
-		{java + "2", 10 * time.Minute, `does not listen, counts as dead in (9|10)m\w*`},
-		{java + "3", -time.Minute, "does not listen, counts as dead"},
+		{java + "1", 10 * time.Minute, "listening"},
+		{holder + "2", 10 * time.Minute, "waiting for a hand-off"},
+		{java + "2", 10 * time.Minute, `not listening, counts as dead in (9|10)m\w*`},
+		{java + "3", -time.Minute, "not listening, counts as dead"},
 	}
 	for _, w := range waiters {
 		server.Do(t, "RPUSH", "redisson_lock_queue:{job}", w.owner)
@@ -71,11 +71,11 @@ func TestToolKnowsRenewedDeadlinesAndWorksWithoutTheirKey(t *testing.T) {
 	require.Contains(t, run("inspect", "--json", "--redis", newer, "app:job"), alive)
 	require.Regexp(t, `"leftMs": ?3\d{6}\b`, run("inspect", "--json", "--redis", older, "app:job"))
 	_, stdout, _ := here(t, "inspect", "--redis", newer, alive)
-	require.Contains(t, stdout, "a part of the lock app:job")
+	require.Contains(t, stdout, "part of the lock app:job")
 
 	for url, warns := range map[string]bool{older: true, newer: false} {
 		_, stdout, _ := here(t, "doctor", "--no-trial", "--name", "app:doctor", "--redis", url)
-		require.Equal(t, warns, strings.Contains(stdout, "may not use the keys redisson_lock_alive"), stdout)
+		require.Equal(t, warns, strings.Contains(stdout, "not allowed to use the keys redisson_lock_alive"), stdout)
 	}
 
 	run("fair", "drop", "--redis", newer, "app:job", java+"2")

@@ -61,7 +61,7 @@ func TestFinishedJobDoesNotLookLikeACrash(t *testing.T) {
 			lock := finish(t, server)
 			view := inspectWhenGone(t, server, lock)
 			require.Contains(t, view, "1 hold, left to expire\n")
-			require.Contains(t, view, "* "+waitsOut+" Either a job has finished, and freeing the lock can let the job run again.")
+			require.Contains(t, view, "* "+waitsOut+" Either a job finished, and freeing the lock may let the job run again,")
 			for _, line := range []string{"inspect " + lock, "ls", "top --for 1ms", "watch --for 1ms " + lock, "doctor --no-trial"} {
 				_, stdout, _ := here(t, on(server, line)...)
 				require.NotEmpty(t, stdout, line)
@@ -92,7 +92,7 @@ func TestCrashedHolderIsStillCalledNotConnected(t *testing.T) {
 	require.NoError(t, run.cmd.Process.Kill())
 	view := inspectWhenGone(t, server, "job")
 	require.Contains(t, view, "1 hold, not connected\n")
-	require.Regexp(t, notConnected+".* its process has ended", view)
+	require.Regexp(t, notConnected+".* Its process has exited", view)
 	require.NotContains(t, view, waitsOut)
 	run.ends()
 }
@@ -103,10 +103,10 @@ func TestCrashUnderALongerWatchdogTimeoutIsNotCalledNormal(t *testing.T) {
 	run := launch(t, with(server, []string{"--watchdog-timeout", "10m"}, child("obey"))...)
 	run.says("ready")
 	alive, _ := exits(t, 0, on(server, "inspect job")...)
-	require.Contains(t, alive, "So long a TTL can come from a long lease or a long watchdog timeout.")
+	require.Contains(t, alive, "A TTL this long can result from a long lease or a long watchdog timeout.")
 	require.NoError(t, run.cmd.Process.Kill())
 	crashed := inspectWhenGone(t, server, "job")
-	require.Contains(t, crashed, "Or the holder has crashed, and had a long lease or a long watchdog timeout.")
+	require.Contains(t, crashed, "or the holder crashed and had a long lease or a long watchdog timeout.")
 	require.NotContains(t, alive+crashed, "normal")
 	run.ends()
 }
@@ -141,5 +141,5 @@ func TestLiveHolderWithItsOwnClientNameIsNotCalledFinished(t *testing.T) {
 	fixture.Take(t, rlock.New(client, "job"), redlatch.WithLease(time.Hour))
 	hint := examine(t, 0, "--redis", server.URL(), "job").Hints[0].Text
 	require.True(t, strings.HasPrefix(hint, waitsOut), hint)
-	require.Contains(t, hint, "A live holder whose client has a ClientName of its own looks the same.")
+	require.Contains(t, hint, "A live holder whose client has a custom ClientName looks the same.")
 }

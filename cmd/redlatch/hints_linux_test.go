@@ -119,7 +119,7 @@ func TestInspectClaimsNoRenewalThatItHasNotSeen(t *testing.T) {
 		hold, err := rlock.New(c, lease.String()).Lock(t.Context(), redlatch.WithLease(lease))
 		require.NoError(t, err)
 		hints := examine(t, 0, "--redis", server.URL(), lease.String()).Hints
-		require.Regexp(t, `^The lock ends in \S+, unless it is renewed\.$`, hints[0].Text)
+		require.Regexp(t, `^The lock expires in \S+, unless it is renewed\.$`, hints[0].Text)
 		require.Len(t, hints, 2)
 		_ = hold.Unlock(t.Context()) // a busy machine can have let it end
 	}
@@ -142,7 +142,7 @@ func TestInspectShowsAStringLockAsWhatItIs(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
 	for value, want := range map[string]string{
-		"3q2+78r+ur7erb7vyv66vg==": "string lock of redsync", "3q2-78r-ur7erb7vyv66vg pod-1": "string lock of redislock", "pod-1": "It can be other data",
+		"3q2+78r+ur7erb7vyv66vg==": "string lock (redsync)", "3q2-78r-ur7erb7vyv66vg pod-1": "string lock (redislock)", "pod-1": "It may be other data",
 	} {
 		server.Do(t, "SET", "order", value, "EX", "3600")
 		_, stdout, _ := here(t, "inspect", "--redis", server.URL(), "order")
@@ -150,7 +150,7 @@ func TestInspectShowsAStringLockAsWhatItIs(t *testing.T) {
 		require.NotContains(t, stdout, value, "who has the value can free the lock")
 		server.Do(t, "PERSIST", "order")
 		_, stdout, _ = here(t, "inspect", "--redis", server.URL(), "order")
-		require.Contains(t, stdout, "The key is no lock: it is a string.")
+		require.Contains(t, stdout, "The key is not a lock: it is a string.")
 	}
 }
 
@@ -161,7 +161,7 @@ func TestInspectNamesAnotherProtocol(t *testing.T) {
 	server.Do(t, "SET", "orders:1", "8743c9c0-0795-4907-87fd-6c719a6b4586", "EX", "3600")
 	for key, library := range map[string]string{"job-lock:default:report": "ShedLock", "orders:1": "Spring Integration"} {
 		_, stdout, _ := here(t, "inspect", "--redis", server.URL(), key)
-		require.Regexp(t, "as "+library+".* another protocol", stdout)
+		require.Regexp(t, "format of "+library+".* another protocol", stdout)
 		code, _, stderr := here(t, "run", "--redis", server.URL(), key, "--", "true")
 		require.Equal(t, cli.ExitUnavailable, code)
 		require.Regexp(t, library+".* another protocol", stderr)

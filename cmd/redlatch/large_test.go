@@ -172,7 +172,7 @@ func TestTopFindsTheLocksWithWaitersAmongMany(t *testing.T) {
 	}
 	require.NotContains(t, check(), "channels")
 	subscribe(t, server, groupedValues(10_001))
-	require.Contains(t, check(), "semaphores and latches can be missing")
+	require.Contains(t, check(), "semaphores and latches may be missing")
 }
 
 func TestSearchSaysWhichWaitListsItHasNotRead(t *testing.T) {
@@ -222,7 +222,7 @@ func TestMarksOfJobsAreCountedUnlessTheyAreAskedFor(t *testing.T) {
 		require.NotRegexp(t, `report:|\.5Z`, stdout)
 		// The long leases look like the marks of an earlier release, which get a warning.
 		require.Regexp(t, fmt.Sprintf(`^(redlatch: .* from an earlier release; .*\n)?`+
-			`redlatch: marks of jobs, left out: %d; a pattern such as '\*' lists them\n$`, marks), stderr)
+			`redlatch: job marks omitted: %d; a pattern such as '\*' lists them\n$`, marks), stderr)
 		stdout, stderr = says(t, server, append(command, "report*")...)
 		require.Contains(t, stdout, "\nreport:2")
 		require.Empty(t, stderr)
@@ -232,7 +232,7 @@ func TestMarksOfJobsAreCountedUnlessTheyAreAskedFor(t *testing.T) {
 	}
 	require.Len(t, list(t, "--redis", server.URL(), "--limit", "0"), marks+len(names))
 	_, report, _ := here(t, "doctor", "--no-trial", "--redis", server.URL())
-	require.Contains(t, report, fmt.Sprintf("Marks of jobs, which are not counted as locks: %d.", marks))
+	require.Contains(t, report, fmt.Sprintf("Job marks, which are not counted as locks: %d.", marks))
 }
 
 func TestDoctorSaysHowManyLocksAndSemaphoresItLeavesOut(t *testing.T) {
@@ -246,7 +246,7 @@ func TestDoctorSaysHowManyLocksAndSemaphoresItLeavesOut(t *testing.T) {
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, report, "locks 131, semaphores 107, latches 0.")
 	require.Equal(t, 100, strings.Count(report, "The key has no TTL"))
-	require.Contains(t, report, "which were not looked at: 14.")
+	require.Contains(t, report, "that were not checked: 14.")
 	require.Equal(t, 100, strings.Count(report, "Permits without a lease: 1 of 2."))
 	require.Regexp(t, `"warning".*or have permits without a lease: 7\.`, report)
 }

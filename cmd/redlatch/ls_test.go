@@ -213,13 +213,13 @@ func TestInspectSaysWhatTheStateMeans(t *testing.T) {
 		code  int
 		words []string
 	}{
-		"busy":    {0, []string{"waits for a hand-off"}},
-		"forever": {0, []string{"never ends by itself", "redlatch unlock forever", "probably a thread of a Java service"}},
-		"quiet":   {0, []string{"ends in ", "unless it is renewed"}},
-		"long":    {0, []string{"ends in ", "or a long lease"}},
-		"text":    {1, []string{"no lock: it is a string"}},
-		"user":    {1, []string{"no lock: it is a hash with other fields"}},
-		"stuck":   {0, []string{"does not listen any more", "redlatch fair drop stuck " + java}},
+		"busy":    {0, []string{"waiting for a hand-off"}},
+		"forever": {0, []string{"never expires", "redlatch unlock forever", "probably a thread of a Java service"}},
+		"quiet":   {0, []string{"expires in ", "unless it is renewed"}},
+		"long":    {0, []string{"expires in ", "or a long lease"}},
+		"text":    {1, []string{"not a lock: it is a string"}},
+		"user":    {1, []string{"not a lock: it is a hash with other fields"}},
+		"stuck":   {0, []string{"is no longer listening", "redlatch fair drop stuck " + java}},
 		"nothing": {1, []string{"Nobody holds the lock, and nobody waits"}},
 	} {
 		code, stdout, stderr := here(t, "inspect", "--redis", server.URL(), name)

@@ -120,7 +120,7 @@ func TestSemaphoresAreShownAsFarAsRedisTellsThem(t *testing.T) {
 		}
 		require.Len(t, list(t, line("ex*")...), 1)
 		stdout, _ := exits(t, cli.ExitFailed, line("inspect number")...)
-		require.Contains(t, stdout, "the number 7. That can be the free permits of a semaphore")
+		require.Contains(t, stdout, "the number 7. It may be a semaphore's available permits")
 		top := launch(t, line("top --every 100ms")...)
 		for range 2 { // the second refresh reads only the known locks
 			require.Regexp(t, "^exports +permits +2 of 3 ", top.lineWith("exports"))
@@ -135,7 +135,7 @@ func TestInspectShowsTheWaitersOfASemaphoreThatIsNotSet(t *testing.T) {
 	fixture.Until(t, func() bool { return server.Listeners(t, "redisson_sc:{exports}") > 0 }, "nobody listens")
 	stdout, _ := exits(t, 1, on(server, "inspect exports")...)
 	require.Contains(t, stdout, "never set")
-	require.NotContains(t, stdout, "nobody waits")
+	require.NotRegexp(t, "nobody (waits|is waiting)", stdout)
 }
 
 func TestPermitWhoseLeaseIsOverIsShownAsFree(t *testing.T) {
@@ -160,13 +160,13 @@ func TestUserWithoutTheCommandsOfSemaphoresSeesLocksAndIsNotAtFault(t *testing.T
 	require.Equal(t, &locks.Counter{Value: 1, Held: 2}, found["exports"].Counter)
 	require.Equal(t, &locks.Counter{Value: 50, Held: 100, Partial: true}, found["{a}:many"].Counter)
 	_, stdout, _ := here(t, append([]string{"doctor", "--no-trial"}, login...)...)
-	require.Contains(t, stdout, "may run all commands that locks need")
+	require.Contains(t, stdout, "is allowed to run all required commands")
 	require.Contains(t, stdout, "Held or waited for: locks 1, ")
 
 	server.Do(t, "ACL", "SETUSER", "tool", "resetkeys", "~lock", "~exports", "~redisson_*")
 	require.Equal(t, "plain", list(t, login...)["lock"].Kind)
 	stdout, _ = exits(t, cli.ExitFailed, append([]string{"inspect", "exports"}, login...)...)
-	require.Contains(t, stdout, "may not read the key that could tell")
+	require.Contains(t, stdout, "not allowed to read the key that would tell them apart")
 }
 
 func TestPermitWhoseLeaseHasOverflowedInJavaIsShownAsHeld(t *testing.T) {

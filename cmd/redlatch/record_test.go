@@ -100,7 +100,7 @@ func TestRecordIsShownInJSONAndBeforeUnlock(t *testing.T) {
 		assert.Equal(t, record{seen.Oldest.AgeMs, "shop@pod-7/1", "main.bill (bill.go:9)", true}, seen.Oldest, line)
 	}
 	_, out, _ := here(t, on(server, "inspect "+key)...)
-	assert.Contains(t, out, "a part of the lock job. ")
+	assert.Contains(t, out, "part of the lock job. ")
 
 	servers, err := locks.Open(t.Context(), config.Config{Servers: config.Single(server.URL())}, "")
 	require.NoError(t, err)

@@ -111,10 +111,10 @@ func TestKeysThatTheUserMayNotReadAreCounted(t *testing.T) {
 		code, stdout, stderr := here(t, append([]string{"ls", "--json", pattern}, login...)...)
 		require.Equal(t, 0, code, stderr)
 		require.Equal(t, want.locks, strings.Count(stdout, "\n"), pattern)
-		require.Equal(t, want.left, strings.Contains(stderr, "may not read, and that were left out: 1"), pattern)
+		require.Equal(t, want.left, strings.Contains(stderr, "skipped because this user is not allowed to read them: 1"), pattern)
 	}
 	_, stdout, _ := here(t, append([]string{"doctor", "--no-trial"}, login...)...)
-	require.Contains(t, stdout, "may not read, and that were left out: 1.")
+	require.Contains(t, stdout, "skipped because this user is not allowed to read them: 1.")
 }
 
 // While a slot moves, its keys are on two servers.

@@ -18,11 +18,11 @@ func TestDoctorWarnsOfASlowFreeLockOnlyIfWAITIsSlow(t *testing.T) {
 	proxy := redistest.NewRelay(t, redistest.StartReplicated(t, 1, redistest.Steady()).Master())
 	file := patientFile(t, proxy.URL())
 	_, stdout, stderr := here(t, "doctor", "--config", file)
-	require.Contains(t, stdout, "A plain lock is acquired", stderr)
-	require.NotContains(t, stdout, "A free lock")
+	require.Contains(t, stdout, "A plain lock was acquired", stderr)
+	require.NotContains(t, stdout, "a free lock")
 
 	// On a starved machine the round trips are slow too, and only a longer delay stands out.
-	for delay := 200 * time.Millisecond; delay < 5*time.Second && !strings.Contains(stdout, "A free lock takes"); delay *= 4 {
+	for delay := 200 * time.Millisecond; delay < 5*time.Second && !strings.Contains(stdout, "Acquiring a free lock takes"); delay *= 4 {
 		proxy.OnRequest(func(cmd []string) redistest.Action {
 			if cmd[0] != "WAIT" {
 				return redistest.Pass()
@@ -33,7 +33,7 @@ func TestDoctorWarnsOfASlowFreeLockOnlyIfWAITIsSlow(t *testing.T) {
 		})
 		_, stdout, _ = here(t, "doctor", "--config", file)
 	}
-	require.Contains(t, stdout, "A free lock takes")
+	require.Contains(t, stdout, "Acquiring a free lock takes")
 }
 
 func TestFlagThatARefusalAdvisesLetsTheJobRun(t *testing.T) {

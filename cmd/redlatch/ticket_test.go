@@ -118,7 +118,7 @@ func TestTicketIsShownAsATicketAndNotAsAProcess(t *testing.T) {
 		l := examine(t, 0, "--redis", server.URL(), name)
 		require.Equal(t, []shownHolder{{Owner: l.Holders[0].Owner, Count: 1, Ticket: true}}, l.Holders)
 		stdout, _ := exits(t, 0, on(server, "inspect "+name)...)
-		require.Contains(t, stdout, "A ticket holds the lock until its lease ends in ")
+		require.Contains(t, stdout, "A ticket holds the lock until its lease expires in ")
 		require.NotRegexp(t, "not connected|Java|renewed", stdout)
 		for _, line := range []string{"ls ", "top --for 1ms "} {
 			stdout, _ = exits(t, 0, on(server, line+name)...)

@@ -81,6 +81,6 @@ func TestUnsafeServerGetsNoNewLocksAndKeepsNoneFromTheirHolders(t *testing.T) {
 		tool(0, "extend --lease 2m "+released)
 		tool(0, "release "+released)
 		tool(0, "run --ticket "+resumed+" -- true")
-		require.NotContains(t, tool(cli.ExitFaulty, "doctor"), "Locks can't be used")
+		require.NotContains(t, tool(cli.ExitFaulty, "doctor"), "Locks cannot be used")
 	}
 }

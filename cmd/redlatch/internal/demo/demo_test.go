@@ -44,7 +44,7 @@ func (w *watcher) Event(e Event) {
 
 func (w *watcher) End(v Verdict) { w.verdict = &v }
 
-// options is a demo of 2 s with a short lease. On the virtual clock it has a server in memory.
+// options is a demo of 2 s with a short lease. On the virtual clock it has an in-memory server.
 func options(t *testing.T, kind string) Options {
 	t.Helper()
 	k, err := KindNamed(kind)
@@ -211,8 +211,8 @@ func TestAWorkerSeesWhoIsInside(t *testing.T) {
 		{[]Mode{Reads, Reads}, Reads, ""},
 		{[]Mode{Reads, Reads}, Writes, "2 readers inside"},
 		{[]Mode{Writes}, Reads, "1 writer inside"},
-		{[]Mode{Writes}, Writes, "2 are inside"},
-		{[]Mode{""}, "", "2 are inside"},
+		{[]Mode{Writes}, Writes, "2 workers inside"},
+		{[]Mode{""}, "", "2 workers inside"},
 	} {
 		w := &worker{session: &session{data: s.data, keys: newKeys()}}
 		var overlap string
@@ -229,7 +229,7 @@ func TestTheEndOfTheContextEndsTheDemoWithAVerdict(t *testing.T) {
 	var w watcher
 	v, err := runUntil(t, options(t, "plain"), &w, func(e Event) bool { return e.Kind == Released })
 	requireExclusion(t, v, err)
-	require.Equal(t, "a server in memory", w.info.Server)
+	require.Equal(t, "an in-memory server", w.info.Server)
 	require.Less(t, v.Took, 30*time.Second)
 }
 
@@ -250,12 +250,12 @@ func TestThereIsNoVerdictIfTheServerDies(t *testing.T) {
 
 func TestOptionsOutOfRangeAreRefused(t *testing.T) {
 	for want, change := range map[string]func(*Options){
-		"no kind of lock":      func(o *Options) { o.Kind = Kind{} },
+		"no lock kind":         func(o *Options) { o.Kind = Kind{} },
 		"name is empty":        func(o *Options) { o.Name = "" },
 		"65 workers":           func(o *Options) { o.Workers = 65 },
-		"a demo of 1ms":        func(o *Options) { o.For = time.Millisecond },
-		"sections of 3s":       func(o *Options) { o.Hold = 3 * time.Second },
-		"a lease of 1ms":       func(o *Options) { o.Lease = time.Millisecond },
+		"demo length is 1ms":   func(o *Options) { o.For = time.Millisecond },
+		"section length is 3s": func(o *Options) { o.Hold = 3 * time.Second },
+		"lease is 1ms":         func(o *Options) { o.Lease = time.Millisecond },
 		"too long to see":      func(o *Options) { o.Lease, o.Crash = time.Second, true },
 		"counterpart in Java":  func(o *Options) { o.Java, o.Kind.Java = true, nil },
 		"length of the demo, ": func(o *Options) { o.Lease = time.Hour },
@@ -266,7 +266,7 @@ func TestOptionsOutOfRangeAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 	_, err := KindNamed("fast")
-	require.ErrorContains(t, err, `"fast" to show; the kinds are: plain`)
+	require.ErrorContains(t, err, `"fast"; must be one of: plain`)
 }
 
 func TestTheJVMGetsTheSameServers(t *testing.T) {
@@ -279,7 +279,7 @@ func TestTheJVMGetsTheSameServers(t *testing.T) {
 		{config.Sentinel("m", "redis://:watch@h:1"), `"sentinelServersConfig":{|"masterName":"m"|"sentinelAddresses":["redis://h:1"]|"sentinelPassword":"watch"`},
 		{config.MasterSlave("h:1", "h:2"), `"masterSlaveServersConfig":{|"masterAddress":"redis://h:1"|"slaveAddresses":["redis://h:2"]`},
 		{config.Replicated("h:1", "h:2"), `"replicatedServersConfig":{|"nodeAddresses":["redis://h:1","redis://h:2"]`},
-		{config.Single("redis+uds:///tmp/s"), "can't reach"},
+		{config.Single("redis+uds:///tmp/s"), "cannot reach"},
 	} {
 		yaml, err := redissonYAML(config.Config{Servers: c.servers}, time.Second)
 		if err != nil {
@@ -296,7 +296,7 @@ func TestTheJVMGetsTheSameServers(t *testing.T) {
 func TestServersAreDescribedWithoutPasswords(t *testing.T) {
 	for want, servers := range map[string]config.Servers{
 		"Redis at redis://h:1":                           config.Single("redis://:secret@h:1"),
-		"the Redis cluster of h:1 and 1 more":            config.Cluster("h:1", "h:2"),
+		"the Redis cluster at h:1 and 1 more":            config.Cluster("h:1", "h:2"),
 		`the master "m" of the sentinels at redis://h:1`: config.Sentinel("m", "redis://:secret@h:1"),
 		"the replicated Redis at redis://h:1 and 2 more": config.Replicated("redis://:secret@h:1", "h:2", "h:3"),
 	} {

@@ -96,7 +96,7 @@ func verdictLines(v Verdict) []string {
 			c.Worker, c.Next, short(c.After)))
 	}
 	if v.Lost > 0 {
-		lines = append(lines, fmt.Sprintf("        %s lost before the end of the section; such a section does not write", printable.Count(v.Lost, "lock")))
+		lines = append(lines, fmt.Sprintf("        %s lost before the end of the section; these sections did not write", printable.Count(v.Lost, "lock")))
 	}
 	return lines
 }

@@ -231,7 +231,7 @@ func (s *Screen) holderLine(now time.Duration) string {
 		case reads:
 			readers = append(readers, s.paint(s.colourOf(r), r.name))
 		case dead:
-			who = "held by " + s.paint(red, fmt.Sprintf("%s, which has crashed; its key expires in %s", r.name, short(r.span.to-now)))
+			who = "held by " + s.paint(red, fmt.Sprintf("%s, which crashed; its key expires in %s", r.name, short(r.span.to-now)))
 		case waits:
 			waiting++
 		}

@@ -17,7 +17,7 @@ import (
 func sample(style Style) *Screen {
 	workers := []string{"go-1", "go-2", "java-1"}
 	s := NewScreen(new(bytes.Buffer), nil, style)
-	s.info = Info{Lock: "order:1001", Kind: "plain", Server: "a server in memory", Workers: workers, For: 2 * time.Second, Lease: time.Second}
+	s.info = Info{Lock: "order:1001", Kind: "plain", Server: "an in-memory server", Workers: workers, For: 2 * time.Second, Lease: time.Second}
 	s.board = boardWith(workers,
 		Event{At: 0, Worker: "go-1", Kind: Waiting}, Event{At: 0, Worker: "go-1", Kind: Acquired},
 		Event{At: 100 * ms, Worker: "go-2", Kind: Waiting}, Event{At: 200 * ms, Worker: "java-1", Kind: Waiting},
@@ -35,13 +35,13 @@ const width = marginWidth + nameWidth + 20 + statusWidth + 1
 func TestTheTimelineShowsWhoHoldsAndWhoWaits(t *testing.T) {
 	require.Equal(t, []string{
 		"",
-		"  order:1001  plain lock on a server in memory  1.0 of 2 s",
+		"  order:1001  plain lock on an in-memory server  1.0 of 2 s",
 		"",
 		"  go-1    ███                   rests             1 done",
 		"  go-2     ····██▒▒▒            crashed  200 ms   0 done",
 		"  java-1    ·██ ····            waits    400 ms   1 done",
 		"",
-		"  order:1001 held by go-2, which has crashed; its key expires in 200 ms, 1 waiting",
+		"  order:1001 held by go-2, which crashed; its key expires in 200 ms, 1 waiting",
 		"  2 sections, 0 overlaps",
 		"  █ holds  · waits  ▒ crashed, but its key is still there",
 	}, sample(Style{Unicode: true}).render(time.Second, width, 24))

@@ -109,7 +109,7 @@ func (v *Verdict) problems(lease time.Duration) []string {
 		add("no worker got the lock; does another program hold it?")
 	}
 	if c := v.Crash; c != nil && c.Next == "" && v.Took-c.At > 2*lease {
-		add("nobody got the lock after %s crashed, although its lease was over", c.Worker)
+		add("nobody got the lock after %s crashed, although its lease had expired", c.Worker)
 	}
 	return found
 }

@@ -80,7 +80,7 @@ func TestTheVerdictNamesEveryProblem(t *testing.T) {
 		{Verdict{Sections: 10, Counter: 9, Overlaps: 1, Crash: &Crash{Worker: "a"}, Took: 3 * time.Second}, []string{
 			"1 section found another worker inside: the lock does not work",
 			"the counter is 9 after 10 sections: updates were lost",
-			"nobody got the lock after a crashed, although its lease was over",
+			"nobody got the lock after a crashed, although its lease had expired",
 		}},
 		{Verdict{Sections: 10, Reads: 8, Counter: 1}, []string{"the counter is 1 after 2 writing sections: updates were lost"}},
 		{Verdict{}, []string{"no worker got the lock; does another program hold it?"}},

@@ -164,7 +164,7 @@ func (w *worker) countIn(mode Mode, own, other string) (overlap string, err erro
 		return "", err
 	}
 	if mode != Reads && inside > 1 {
-		return fmt.Sprintf("%d are inside", inside), nil
+		return fmt.Sprintf("%d workers inside", inside), nil
 	}
 	if other == "" {
 		return "", nil

@@ -21,7 +21,7 @@ func TestMinReplicasToWriteIsAdvisedOnlyWithAReplicaToSpare(t *testing.T) {
 		"connected_slaves:2" + on: "",
 
 		"connected_slaves:2" + cluster + on:         "",
-		"connected_slaves:2" + cluster + noneInSync: "Move no slots to it",
+		"connected_slaves:2" + cluster + noneInSync: "Do not move slots to it",
 		"connected_slaves:0" + noneInSync:           "min-replicas-to-write to 0",
 	} {
 		found, matters := checkMinReplicas(serverInfo{Info: layout.Info(said)})
@@ -35,7 +35,7 @@ func TestServerIsNamedWithItsOwnVersion(t *testing.T) {
 		"redis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:9.1.0\r\n": "Valkey 9.1.0, role master.",
 		"redis_version:8.8.0\r\n":                      "Redis 8.8.0, role master.",
 		"redis_version:7.2.4\r\nserver_name:other\r\n": "other (compatible with Redis 7.2.4), role master.",
-		"": "A server that does not say its version, role master.",
+		"": "A server that does not report its version, role master.",
 	} {
 		found, _ := checkVersion(serverInfo{Info: layout.Info(said + "role:master\r\n")})
 		require.Equal(t, Finding{Level: Fine, Text: want}, found)
@@ -51,8 +51,8 @@ func TestOnlyAReplicaThatIsLateGetsAWarning(t *testing.T) {
 	for line, want := range map[string]string{
 		"state=online,offset=7,lag=1":      "up to date: 1.",
 		"offset=7,lag=40":                  "up to date: 1.", // Kvrocks has no state, and its lag counts writes
-		"state=online,offset=7,lag=2":      "not heard from the replica a:1 for 2 s",
-		"state=wait_bgsave,offset=0,lag=0": "a:1 has not got its copy",
+		"state=online,offset=7,lag=2":      "not heard from the replica a:1 for 2s",
+		"state=wait_bgsave,offset=0,lag=0": "a:1 has not finished its initial sync",
 	} {
 		found, _ := checkReplicas(serverInfo{Info: layout.Info("role:master\r\nconnected_slaves:1\r\nslave0:ip=a,port=1," + line), replicated: true})
 		require.Contains(t, found.Text, want)
@@ -85,7 +85,7 @@ func TestSentinelsGetAWarningUnlessMostAreAlive(t *testing.T) {
 
 func TestDisk_FencedLocksAreOfferedInPlaceOfPersistence(t *testing.T) {
 	found, _ := checkDisk(serverInfo{Info: "aof_enabled:0"})
-	require.Contains(t, found.Text, "Java's fencing tokens are given out again")
+	require.Contains(t, found.Text, "Java's fencing tokens are reused")
 	require.Contains(t, found.Advice, "use fenced locks")
 }
 

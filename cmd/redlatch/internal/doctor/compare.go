@@ -71,7 +71,7 @@ func Compare(ctx context.Context, s *locks.Servers, wanted Wanted, length time.D
 	}
 	notes, v = c.verdict(length)
 	if err != nil && v.Result != NotSeen {
-		return append(notes, Finding{Level: Warning, Text: "Not all servers could be looked at: " + err.Error()}), v, nil
+		return append(notes, Finding{Level: Warning, Text: "Not all servers could be checked: " + err.Error()}), v, nil
 	}
 	return notes, v, err
 }
@@ -82,7 +82,7 @@ func (c *comparison) addLocked(key string, m match) {
 	switch _, known := c.matches[key]; {
 	case known:
 	case len(c.candidates) >= mostCandidates || m.weak && len(c.candidates) >= mostCandidates/2:
-		c.gapLocked("", "Too many keys have such a name, and some were left out. Choose a lock with a longer name.")
+		c.gapLocked("", "Too many keys match this name, so some were skipped. Choose a lock with a longer name.")
 	default:
 		c.candidates, c.matches[key] = append(c.candidates, key), m
 	}
@@ -121,7 +121,7 @@ func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func())
 			}
 		}
 		if ctx.Err() == nil && !errors.Is(err, context.Canceled) {
-			c.gap(n.Address(), "Releases could not be heard, so a short lock under a prefix can be missed: "+err.Error())
+			c.gap(n.Address(), "Cannot listen for releases, so a briefly held lock with a prefix may be missed: "+err.Error())
 		}
 	})
 	return func() { cancel(); listening.Wait() }
@@ -150,7 +150,7 @@ func (c *comparison) hear(channel string) (enough bool) {
 	}
 	c.messages++
 	if c.messages == mostMessages {
-		c.gapLocked("", "There are very many releases. Only the first ones were heard, to spare the server.")
+		c.gapLocked("", "There are too many releases. Only the first ones were examined, to limit the load on the server.")
 	}
 	return c.messages >= mostMessages
 }

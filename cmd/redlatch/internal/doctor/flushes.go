@@ -12,14 +12,14 @@ import (
 // right is optional where nobody flushes, and nobody can grant a command that a server or a proxy
 // lacks.
 func checkFlushes(ctx context.Context, s *locks.Servers, n *topology.Node) []Finding {
-	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL Go holders can work on for up to 3 s: "
+	const unannounced = "Flushes are not announced, so after FLUSHDB or FLUSHALL Go holders may keep working for up to 3s: "
 	switch err := s.Topology.ProbeFlushes(ctx, n); {
 	case err == nil:
-		return []Finding{{Level: Fine, Text: "Flushes are announced, so Go holders learn of FLUSHDB and FLUSHALL at once."}}
+		return []Finding{{Level: Fine, Text: "Flushes are announced, so Go holders detect FLUSHDB and FLUSHALL immediately."}}
 	case commandForbidden(err):
 		return []Finding{{
-			Level: Fine, Text: unannounced + "the user may not run CLIENT TRACKING.",
-			Advice: "If anybody may flush this database, add +client|tracking to the user's ACL rule, and restart the Go services.",
+			Level: Fine, Text: unannounced + "the user is not allowed to run CLIENT TRACKING.",
+			Advice: "If anyone might flush this database, add +client|tracking to the user's ACL rule, and restart the Go services.",
 		}}
 	default:
 		return []Finding{{Level: Fine, Text: unannounced + "CLIENT TRACKING does not work here (" + err.Error() + ")."}}

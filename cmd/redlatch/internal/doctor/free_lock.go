@@ -30,7 +30,7 @@ func checkFreeLock(ctx context.Context, lock redlatch.Locker) []Finding {
 			err = hold.Unlock(ctx)
 		}
 		if err != nil {
-			return []Finding{{Level: Warning, Text: "A free lock could not be timed: " + err.Error()}}
+			return []Finding{{Level: Warning, Text: "Cannot measure how long it takes to acquire a free lock: " + err.Error()}}
 		}
 		acquisitions, releases = append(acquisitions, acquired.Sub(began)), append(releases, time.Since(acquired))
 	}
@@ -48,8 +48,8 @@ func judgeFreeLock(acquisitions, releases timings) []Finding {
 		return nil
 	}
 	return []Finding{{
-		Level: Warning, Text: fmt.Sprintf("A free lock takes %s, although a round trip takes %s.", exact(took), exact(trip)),
-		Advice: "Each acquisition waits for the replicas. Look in INFO replication for a distant replica, " +
-			"or for a copying tool that announces a port. With Dragonfly, WAIT itself is slow.",
+		Level: Warning, Text: fmt.Sprintf("Acquiring a free lock takes %s, although a round trip takes %s.", exact(took), exact(trip)),
+		Advice: "Each acquisition waits for the replicas. Check INFO replication for a distant replica, " +
+			"or for a replication tool that announces a port. With Dragonfly, WAIT itself is slow.",
 	}}
 }

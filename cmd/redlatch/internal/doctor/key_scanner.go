@@ -104,7 +104,7 @@ func (k *keyScanner) finish(ctx context.Context) {
 	}
 	k.reportOthers()
 	if !k.passed {
-		k.gap(k.node.Address(), "Not all keys were looked at in this time, so a lock under a prefix can be missed. Give a longer --for.")
+		k.gap(k.node.Address(), "Not all keys were scanned in time, so a lock with a prefix may be missed. Use a longer --for.")
 	}
 }
 
@@ -162,7 +162,7 @@ func (k *keyScanner) admit(ctx context.Context, db int) {
 	}
 	k.tried[db] = true
 	if _, err := k.in(ctx, db); err != nil {
-		k.gap(k.node.Address(), fmt.Sprintf("Database %d could not be looked at: %v", db, err))
+		k.gap(k.node.Address(), fmt.Sprintf("Database %d could not be scanned: %v", db, err))
 		return
 	}
 	k.databases = append(k.databases, db)
@@ -191,7 +191,7 @@ func (k *keyScanner) read(ctx context.Context, db int, keys []string) error {
 			k.otherData(ctx, at)
 		case said.KeyForbidden():
 			k.muted[at] = true
-			k.gap("", "This user may not read all keys with such a name, so a lock under another prefix can be missed.")
+			k.gap("", "This user is not allowed to read all matching keys, so a lock with a different prefix may be missed.")
 		case !isRedirect(err):
 			return locks.Explained(err)
 		}
@@ -273,7 +273,7 @@ func (k *keyScanner) listClients(ctx context.Context) {
 	clients, err := k.ClientsOf(ctx, k.node, 0)
 	k.nextList = time.Now().Add(max(time.Second/2, min(time.Since(began)*listShare, 10*time.Second)))
 	if err != nil {
-		k.gap(k.node.Address(), "The clients are not known, because the server refuses CLIENT LIST: "+err.Error())
+		k.gap(k.node.Address(), "Cannot identify the clients because the server rejected CLIENT LIST: "+err.Error())
 	}
 	for db := range clients.Uses {
 		k.admit(ctx, db)

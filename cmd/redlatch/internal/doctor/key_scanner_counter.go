@@ -34,7 +34,7 @@ func (k *keyScanner) readCounter(ctx context.Context, at place) error {
 	}
 	if refused {
 		k.muted[at] = true
-		k.gap("", "This user may not read the keys or channels of semaphores, so one can be missed.")
+		k.gap("", "This user is not allowed to read semaphore keys or channels, so a semaphore may be missed.")
 	}
 	members = slices.DeleteFunc(members, func(m rueidis.ZScore) bool { return !locks.IsPermit(m) })
 	for _, m := range members {

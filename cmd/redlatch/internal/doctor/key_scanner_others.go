@@ -99,5 +99,5 @@ func (c *comparison) otherLocksOfJava() Finding {
 	for i, s := range c.heldByJava {
 		places[i] = s.text()
 	}
-	return Finding{Level: Fine, Text: "Java held other locks meanwhile, such as " + strings.Join(places, ", ") + "."}
+	return Finding{Level: Fine, Text: "Java held other locks during the check, such as " + strings.Join(places, ", ") + "."}
 }

@@ -38,23 +38,23 @@ func checkReplicas(v serverInfo) (Finding, bool) {
 	}
 	if v.Field("role") == "" {
 		return Finding{
-			Level: Warning, Text: "The server's INFO has no role, so clients can't check its replicas, and a failover can lose locks.",
-			Advice: "Connect without the proxy. If you can't, use fenced locks where two owners would do harm.",
+			Level: Warning, Text: "The server's INFO has no role, so clients cannot check its replicas, and a failover can lose locks.",
+			Advice: "Connect without the proxy. If you cannot, use fenced locks where two owners would be harmful.",
 		}, true
 	}
 	if len(replicas) == 0 {
 		return Finding{
-			Level: Warning, Text: "The master has no replica. If it fails, nobody takes over.", Advice: "Add a replica.",
+			Level: Warning, Text: "The master has no replica. If it fails, no server can take over.", Advice: "Add a replica.",
 		}, true
 	}
-	const advice = "By default, acquisitions wait for a while and then go on without this replica, so a failover to it can lose locks. " +
-		"With SyncedSlavesAtLeast, and in Java, they can fail. Look at the replica and at the network."
+	const advice = "By default, acquisitions wait for a while and then continue without this replica, so a failover to it can lose locks. " +
+		"With SyncedSlavesAtLeast, and in Java, they can fail. Check the replica and the network."
 	for _, r := range replicas {
 		switch {
 		case !r.Online:
-			return Finding{Level: Warning, Text: "The replica " + r.Address + " has not got its copy of the data yet.", Advice: advice}, true
+			return Finding{Level: Warning, Text: "The replica " + r.Address + " has not finished its initial sync yet.", Advice: advice}, true
 		case r.Lag >= silentReplicaLag:
-			return Finding{Level: Warning, Text: fmt.Sprintf("The master has not heard from the replica %s for %d s.", r.Address, r.Lag), Advice: advice}, true
+			return Finding{Level: Warning, Text: fmt.Sprintf("The master has not heard from the replica %s for %ds.", r.Address, r.Lag), Advice: advice}, true
 		}
 	}
 	return Finding{Level: Fine, Text: fmt.Sprintf("Replicas that are up to date: %d.", len(replicas))}, true
@@ -75,8 +75,8 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 		answer := reply.Of(results[0].Error())
 		f := Finding{
 			Level:  Warning,
-			Text:   fmt.Sprintf("The server refuses %s, so clients can't check its replicas, and a failover can lose locks: %s", query[0], answer.Text),
-			Advice: "Allow " + query[0] + " in the server or its proxy. If you can't, use fenced locks where two owners would do harm.",
+			Text:   fmt.Sprintf("The server refuses %s, so clients cannot check its replicas, and a failover can lose locks: %s", query[0], answer.Text),
+			Advice: "Allow " + query[0] + " in the server or its proxy. If you cannot, use fenced locks where two owners would be harmful.",
 		}
 		if answer.Kind == reply.Forbidden {
 			f.Advice = "Add +" + strings.ToLower(query[0]) + " to the user's ACL rule."
@@ -99,7 +99,7 @@ func checkDuplicateReplicas(peers []layout.Peer) (found []Finding) {
 				Text: fmt.Sprintf("The sentinels list one replica twice, as %s and as %s. A failover can make the new master a replica of itself.",
 					p.Announced, p.Alias),
 				Advice: "Set replica-announce-ip on each server to the address that the sentinels should use. " +
-					"Then run SENTINEL RESET on each sentinel, 30 s apart.",
+					"Then run SENTINEL RESET on each sentinel, 30s apart.",
 			})
 		}
 	}
@@ -116,15 +116,15 @@ func checkMinReplicas(v serverInfo) (Finding, bool) {
 		return unsafeTarget, true
 	case on && replicas < 2:
 		return Finding{
-			Level: Warning, Text: "The master has min-replicas-to-write, and no replica to spare. After a failover, or while a replica restarts, no lock works.",
+			Level: Warning, Text: "The master has min-replicas-to-write set, but no spare replica. After a failover, or while a replica restarts, all locks stop working.",
 			Advice: "Give each master two replicas, or set min-replicas-to-write to 0 on all servers.",
 		}, true
 	case !on && replicas >= 2:
 		return Finding{
 			Level: Warning,
-			Text: "A master that is cut off from its replicas goes on granting and renewing Java's locks, while a new master grants them too. " +
-				"Without Sentinel or a cluster, the same can happen to Go's locks.",
-			Advice: "If each master has two replicas or more, set min-replicas-to-write to 1 on all servers.",
+			Text: "A master that is cut off from its replicas keeps granting and renewing Java locks, while a new master grants them too. " +
+				"Without Sentinel or a cluster, the same can happen to Go locks.",
+			Advice: "If each master has at least two replicas, set min-replicas-to-write to 1 on all servers.",
 		}, true
 	default:
 		return Finding{}, false
@@ -139,9 +139,9 @@ func (v serverInfo) losesImportedKeys() bool {
 
 var unsafeTarget = Finding{
 	Level: Warning,
-	Text: "The master has min-replicas-to-write, and no replica in sync, so it rejects writes. " +
+	Text: "The master has min-replicas-to-write set, but no replica in sync, so it rejects writes. " +
 		"Before Redis 8.12, an atomic slot move to this master can delete all keys of the slot, including held locks.",
-	Advice: "Give the master its replicas. Move no slots to it until they are in sync.",
+	Advice: "Attach the master's replicas. Do not move slots to it until they are in sync.",
 }
 
 // checkEmptyMasters warns about masters that have no slots yet, and would lose the locks of a slot
@@ -175,7 +175,7 @@ func checkEmptyMasters(ctx context.Context, s *locks.Servers) (found []Finding) 
 func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 	alive, voters, err := s.Topology.CountSentinels(ctx)
 	if err != nil {
-		return Finding{Level: Warning, Text: "The sentinels can't be asked: " + err.Error()}
+		return Finding{Level: Warning, Text: "Cannot query the sentinels: " + err.Error()}
 	}
 	return judgeSentinels(alive, voters)
 }
@@ -183,18 +183,18 @@ func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 // judgeSentinels returns a warning unless more than half of the sentinels are alive. Exactly half
 // is enough to confirm a write, but not enough for a failover.
 func judgeSentinels(alive, voters int) Finding {
-	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are remembered or configured.", alive, voters)
+	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are known or configured.", alive, voters)
 	switch {
 	case 2*alive > voters:
 		return Finding{Level: Fine, Text: text}
 	case 2*alive == voters:
-		text += " If one more fails, all locks stop as soon as a replica is missing."
+		text += " If one more fails, all locks stop working as soon as a replica is missing."
 	default:
-		text += " All locks stop as soon as a replica is missing."
+		text += " All locks stop working as soon as a replica is missing."
 	}
 	return Finding{
 		Level: Warning, Text: text,
-		Advice: "Start the missing sentinels. If they were removed for good, take them out of the clients' addresses, " +
-			"and run SENTINEL RESET on each of the others, 30 s apart. Running clients count them for five more minutes.",
+		Advice: "Start the missing sentinels. If they were removed permanently, delete their addresses from the clients' configuration, " +
+			"and run SENTINEL RESET on each of the others, 30s apart. Running clients keep counting them for five more minutes.",
 	}
 }

@@ -31,7 +31,7 @@ func TestRoundTrips_AQueueGetsAWarningAndDistanceDoesNot(t *testing.T) {
 }
 
 func TestLoad_OverAThirdGetsAWarning(t *testing.T) {
-	assert.Equal(t, Finding{Level: Fine, Text: "Scripts take 33 % of the server's time."}, speed{share: 0.33, shareKnown: true}.judgeLoad())
+	assert.Equal(t, Finding{Level: Fine, Text: "Scripts take 33% of the server's time."}, speed{share: 0.33, shareKnown: true}.judgeLoad())
 	assert.Equal(t, Fine, speed{}.judgeLoad().Level, "the server does not say")
 	assert.Equal(t, Warning, speed{share: 0.34, shareKnown: true}.judgeLoad().Level)
 }

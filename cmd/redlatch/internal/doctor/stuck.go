@@ -18,16 +18,16 @@ func CheckLocks(ctx context.Context, s *locks.Servers, search locks.Search) []Fi
 	found, err := s.Find(ctx, search)
 	findings := []Finding{{Level: Fine, Text: inUse(found.Locks)}}
 	if err != nil {
-		findings = []Finding{unchecked(Warning, "Not all locks could be looked at", err)}
+		findings = []Finding{unchecked(Warning, "Not all locks could be checked", err)}
 	}
 	if found.Forbidden > 0 {
-		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Keys that this user may not read, and that were left out: %d.", found.Forbidden)})
+		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Keys skipped because this user is not allowed to read them: %d.", found.Forbidden)})
 	}
 	if found.Counters {
-		findings = append(findings, Finding{Level: Fine, Text: "Semaphores and latches can be missing: a server has more than 10 000 channels, or does not list them."})
+		findings = append(findings, Finding{Level: Fine, Text: "Semaphores and latches may be missing: a server has more than 10,000 channels, or does not list them."})
 	}
 	if found.Marks > 0 && err == nil {
-		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Marks of jobs, which are not counted as locks: %d.", found.Marks)})
+		findings = append(findings, Finding{Level: Fine, Text: fmt.Sprintf("Job marks, which are not counted as locks: %d.", found.Marks)})
 	}
 	return slices.Concat(findings, checkCounters(s, found.Locks), checkSuspects(ctx, s, found.Locks))
 }
@@ -48,7 +48,7 @@ func checkCounters(s *locks.Servers, all []locks.Lock) (findings []Finding) {
 		}
 	}
 	if seen > stuckShown {
-		rest.Text = fmt.Sprintf("Further semaphores that are exhausted, not set, or have permits without a lease: %d.", seen-stuckShown)
+		rest.Text = fmt.Sprintf("Other semaphores that are exhausted, not set, or have permits without a lease: %d.", seen-stuckShown)
 		findings = append(findings, rest)
 	}
 	return findings
@@ -71,7 +71,7 @@ func checkSuspects(ctx context.Context, s *locks.Servers, all []locks.Lock) (fin
 	for _, l := range suspects[:min(len(suspects), stuckShown)] {
 		troubles, err := s.Troubles(ctx, l.Name)
 		if err != nil { // the remaining locks would fail in the same way
-			failed := unchecked(Warning, printable.Text(l.Name)+" could not be looked at", err)
+			failed := unchecked(Warning, printable.Text(l.Name)+" could not be checked", err)
 			failed.Server = l.Server
 			return append(findings, failed)
 		}
@@ -83,7 +83,7 @@ func checkSuspects(ctx context.Context, s *locks.Servers, all []locks.Lock) (fin
 	}
 	if rest := len(suspects) - stuckShown; rest > 0 { // no warning of its own, because it shows no fault
 		findings = append(findings, Finding{
-			Level: Fine, Text: fmt.Sprintf("Further locks with a queue or without a TTL, which were not looked at: %d.", rest),
+			Level: Fine, Text: fmt.Sprintf("Other locks with a queue or without a TTL that were not checked: %d.", rest),
 			Advice: "To list them:", Command: s.Command("ls --limit 0"),
 		})
 	}
@@ -129,7 +129,7 @@ func checkCounter(s *locks.Servers, l locks.Lock) (findings []Finding) {
 	if c.Unleased > 0 {
 		add(Warning, locks.UnleasedText(c))
 	}
-	exhausted := fmt.Sprintf("The semaphore is exhausted, and clients wait for it: %d. ", l.Waiting)
+	exhausted := fmt.Sprintf("The semaphore is exhausted, and has waiting clients: %d. ", l.Waiting)
 	switch {
 	case c.Unset:
 		add(Warning, locks.UnsetText)
@@ -137,11 +137,11 @@ func checkCounter(s *locks.Servers, l locks.Lock) (findings []Finding) {
 	case l.Kind == locks.Semaphore:
 		add(Warning, exhausted+locks.BareText)
 	case c.Unleased > 0:
-		add(Warning, exhausted+"Not all of its permits come back by themselves.")
+		add(Warning, exhausted+"Not all of its permits are returned automatically.")
 	case c.Value+c.Held <= 0:
 		add(Warning, exhausted+"It has no permits at all.")
 	default:
-		add(Fine, exhausted+"Its permits come back when they are released, or not renewed.")
+		add(Fine, exhausted+"Its permits are returned when they are released or expire.")
 	}
 	return findings
 }

@@ -36,10 +36,10 @@ func trySubscription(ctx context.Context, s *locks.Servers, lock string) []Findi
 	}
 	advice := "Add this to the user's ACL rule: " + reply.MessagesRule(channel, sharded)
 	if err = conn.Do(ctx, join).Error(); reply.Of(err).CommandRefused() {
-		return []Finding{{Level: Fault, Text: fmt.Sprintf("Waiters can't subscribe, so those in Go poll, and calls can't wait for a fair lock: %v", err), Advice: advice}}
+		return []Finding{{Level: Fault, Text: fmt.Sprintf("Waiters can't subscribe, so Go waiters poll, and calls cannot wait for a fair lock: %v", err), Advice: advice}}
 	}
 	if err = conn.Do(ctx, leave).Error(); reply.Of(err).CommandRefused() {
-		return []Finding{{Level: Warning, Text: fmt.Sprintf("Waiters can't unsubscribe, so subscriptions pile up: %v", err), Advice: advice}}
+		return []Finding{{Level: Warning, Text: fmt.Sprintf("Waiters cannot unsubscribe, so subscriptions pile up: %v", err), Advice: advice}}
 	}
 	return nil
 }

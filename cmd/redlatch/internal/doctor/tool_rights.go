@@ -44,8 +44,8 @@ func MissingRights(user string, refused []Finding) Finding {
 	}
 	return Finding{
 		Level:  level,
-		Text:   "The user " + user + " lacks rights that this tool needs. " + strings.Join(texts, " "),
-		Advice: "The tool needs the rule for locks in docs/operations.md, and more. Use another user, or enter this line in redis-cli on each server:",
+		Text:   "The user " + user + " lacks permissions that the CLI needs. " + strings.Join(texts, " "),
+		Advice: "The CLI needs the ACL rule for locks in docs/operations.md, plus extra permissions. Use a different user, or run this command in redis-cli on each server:",
 		ACL:    "ACL SETUSER " + user + " " + strings.Join(rights, " "),
 	}
 }

@@ -24,9 +24,9 @@ func TestMemoryAndConnectionsAreJudgedByTheirOwnNumbers(t *testing.T) {
 	const memory, clients = "maxmemory:2000\r\nmem_not_counted_for_evict:300\r\nused_memory:", "maxclients:500\r\nconnected_clients:"
 	for said, want := range map[string]Finding{
 		memory + "2099": {},
-		memory + "2100": {Level: Warning, Text: "The server uses 90 % of its maxmemory."},
-		memory + "2300": {Level: Warning, Text: "The server uses 100 % of its maxmemory."},
-		memory + "2360": {Level: Fault, Text: "The server uses 103 % of its maxmemory."},
+		memory + "2100": {Level: Warning, Text: "The server is using 90% of its maxmemory."},
+		memory + "2300": {Level: Warning, Text: "The server is using 100% of its maxmemory."},
+		memory + "2360": {Level: Fault, Text: "The server is using 103% of its maxmemory."},
 		clients + "449": {},
 		clients + "450": {Level: Warning, Text: "450 clients are connected, and the server allows 500."},
 	} {
@@ -61,7 +61,7 @@ func TestEachRoundTripFigureIsItsOwn(t *testing.T) {
 	for i := range 100 {
 		measured.trips = append(measured.trips, time.Duration(i+1)*time.Millisecond)
 	}
-	require.Equal(t, "Half of the round trips take up to 51ms, 95 % up to 96ms, and the slowest one 100ms. Opening a TCP connection takes 300µs.",
+	require.Equal(t, "Measured round trips: median 51ms, 95th percentile 96ms, slowest 100ms. Opening a TCP connection takes 300µs.",
 		measured.judgeRoundTrips(time.Minute).Text)
 }
 

@@ -87,7 +87,7 @@ func AsTTL(m *rueidis.RedisMessage) (Millis, error) {
 func AsTime(m *rueidis.RedisMessage) (time.Time, error) {
 	parts, err := m.AsIntSlice()
 	if err == nil && len(parts) != 2 {
-		err = errors.New("the time has no two parts")
+		err = errors.New("the reply to TIME does not have two elements")
 	}
 	if err != nil {
 		return time.Time{}, err
@@ -157,7 +157,7 @@ func (s *Servers) Ask(ctx context.Context, n *topology.Node, queries ...Query) e
 		}
 	}
 	if left := slices.Concat(moved, moving); err == nil && len(left) > 0 {
-		return fmt.Errorf("%s: no known master answers to %s now; try again", n.Address(), strings.Join(left[0].Words, " "))
+		return fmt.Errorf("%s: no known master currently accepts %s; try again", n.Address(), strings.Join(left[0].Words, " "))
 	}
 	return err
 }
@@ -224,7 +224,7 @@ func (q Query) Take(r rueidis.RedisResult) error {
 func Explained(err error) error {
 	switch reply.Of(err).Kind {
 	case reply.Forbidden:
-		return fmt.Errorf("%w; the user lacks a right that the tool needs: see docs/operations.md", err)
+		return fmt.Errorf("%w; the user lacks a permission that the CLI needs: see docs/operations.md", err)
 	case reply.ReadOnly:
 		return fmt.Errorf("the server is a replica; use the address of its master: %w", err)
 	default:
@@ -240,7 +240,7 @@ func (s *Servers) RequireMaster(ctx context.Context, n *topology.Node) error {
 		return err
 	}
 	if master, is := i.ReplicaOf(); is {
-		return fmt.Errorf("%s is a replica, which does not know who waits, and can't free a lock; use its master, which is %s", n.Address(), master)
+		return fmt.Errorf("%s is a replica, which cannot see waiters or free a lock; use its master, which is %s", n.Address(), master)
 	}
 	return nil
 }

@@ -7,9 +7,9 @@ import (
 // Messages that inspect and doctor share. UnsetText is for a semaphore whose key does not exist.
 // BareText is for a semaphore without expiring permits.
 const (
-	UnsetText = "Somebody waits for a semaphore of this name, but it was never set in this database, or Redis has lost it. " +
-		"The wait goes on until a service sets its permits."
-	BareText = "Unless it is an expirable one, Redis does not know how many are held, and those of a process that has crashed never come back."
+	UnsetText = "A client is waiting for a semaphore with this name, but it was never set in this database, or Redis lost it. " +
+		"The wait continues until a service sets its permits."
+	BareText = "Unless it is an expirable semaphore, Redis does not know how many permits are held, and those of a crashed process are never returned."
 )
 
 // counterHints returns hints that explain the state of a semaphore or a latch.
@@ -17,20 +17,20 @@ func (s *Servers) counterHints(d *Details) []Hint {
 	const expirable = "It is an expirable semaphore. "
 	switch c := d.Counter; {
 	case d.Kind == Latch:
-		return []Hint{hintf("It is a countdown latch, and somebody waits for it. It opens when the count is 0, and has no lease: " +
-			"if a worker has ended without counting down, it never opens.")}
+		return []Hint{hintf("It is a countdown latch, and a client is waiting for it. It opens when the count reaches 0, and has no lease: " +
+			"if a worker exited without counting down, it never opens.")}
 	case c.Unset:
 		return []Hint{{Text: UnsetText}}
 	case d.Kind == Semaphore:
-		return []Hint{{Text: "It is a semaphore, and somebody waits for it. " + BareText}}
+		return []Hint{{Text: "It is a semaphore, and a client is waiting for it. " + BareText}}
 	case c.Partial:
 		return append([]Hint{hintf(expirable+"This user needs +zcard +zcount to count more than %d permits.", maxHoldersRead)}, s.permitHints(d)...)
 	case c.Held == 0:
-		return []Hint{hintf(expirable + "Nobody holds a permit: those whose lease is over count as free.")}
+		return []Hint{hintf(expirable + "Nobody holds a permit: those with an expired lease count as free.")}
 	case c.Unleased > 0:
 		return append([]Hint{{Text: expirable + UnleasedText(c)}}, s.permitHints(d)...)
 	default:
-		return append([]Hint{hintf(expirable+"The last permit ends in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
+		return append([]Hint{hintf(expirable+"The last permit expires in %s, unless it is renewed.", Short(d.TTL))}, s.permitHints(d)...)
 	}
 }
 
@@ -40,8 +40,8 @@ func UnleasedText(c *Counter) string {
 	if c.Partial {
 		count = fmt.Sprintf("%d or more", c.Unleased)
 	}
-	return fmt.Sprintf("Permits without a lease: %s. Such a permit stays for ever if its holder crashes, "+
-		"and Redis does not know whether that one lives.", count)
+	return fmt.Sprintf("Permits without a lease: %s. Such a permit is held forever if its holder crashes, "+
+		"and Redis does not know whether the holder is alive.", count)
 }
 
 // permitHints returns hints with the command that frees each permit without a lease. If all permits
@@ -51,9 +51,9 @@ func (s *Servers) permitHints(d *Details) (hints []Hint) {
 		h := Hint{Purpose: "To free it", Command: s.Command("unlock --permit "+p.ID, d.Name)}
 		switch {
 		case p.Lease == NoTTL:
-			h.Text = "The permit " + p.ID + " never ends by itself. If you free it, a holder that still works is not stopped."
+			h.Text = "The permit " + p.ID + " never expires. Freeing it does not stop a holder that is still working."
 		case i == 0:
-			h.Text, h.Purpose = "If you free a permit, a holder that still works is not stopped.", "To free the first one now"
+			h.Text, h.Purpose = "Freeing a permit does not stop a holder that is still working.", "To free the first one now"
 		default:
 			return hints
 		}
@@ -68,16 +68,16 @@ func noJavaHint(d *Details) []Hint {
 	if d.Counter == nil || d.Counter.Unleased == 0 || len(d.unnamedClients) > 0 {
 		return nil
 	}
-	return []Hint{hintf("No Java service is connected. So one that has taken a permit has ended, or can't reach the server.")}
+	return []Hint{hintf("No Java service is connected, so any that took a permit has exited or cannot reach the server.")}
 }
 
 // numberHint returns the hint for an integer key of unknown kind, which may be a semaphore, a latch
 // or other data.
 func numberHint(value int64, unread bool) Hint {
-	why := "Redis does not tell these apart while nobody waits and no permit of an expirable semaphore is held."
+	why := "These look the same in Redis while nobody is waiting and no expirable permit is held."
 	if unread {
-		why = "This user may not read the key that could tell: see docs/operations.md."
+		why = "This user is not allowed to read the key that would tell them apart: see docs/operations.md."
 	}
-	return hintf("The key has the number %d. That can be the free permits of a semaphore, "+
-		"the count of a countdown latch, or other data, but no lock. %s", value, why)
+	return hintf("The key holds the number %d. It may be a semaphore's available permits, "+
+		"a countdown latch's count, or other data, but it is not a lock. %s", value, why)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // OtherProtocol is the advice for a lock that another Java library stores as a string.
-const OtherProtocol = "That is another protocol, which Redlatch and Redisson can't share. Move all users of this lock to Redisson's getLock first."
+const OtherProtocol = "That is another protocol, which is not compatible with Redlatch or Redisson. Move all users of this lock to Redisson's getLock first."
 
 // SpringIntegration is the display name of Spring Integration's lock, which stores a UUID in a
 // string key.
@@ -53,12 +53,12 @@ func stringLockOf(value string, ttl Millis) string {
 
 // stringLockHint returns the hint for a string key with a TTL, which may be another library's lock.
 func stringLockHint(d *Details) Hint {
-	what := "The key is no lock of Redisson: it is a string. It can be other data, or a lock of redsync or redislock with a value of its own."
+	what := "The key is not a lock created by Redisson: it is a string. It may be other data, or a redsync or redislock lock with a custom value."
 	if d.StringLock != "" {
-		what = "The key is a string, as " + d.StringLock + " writes it while it holds a lock."
+		what = "The key is a string in the format that " + d.StringLock + " uses for a held lock."
 	}
-	return hintf("%s It ends in %s, unless it is extended. Plain locks with WaitForStringLocks wait for it; "+
-		"other clients of Redlatch or Redisson get an error. This tool does not free it.", what, Short(d.TTL))
+	return hintf("%s It expires in %s, unless it is extended. Plain locks with WaitForStringLocks wait for it; "+
+		"other Redlatch or Redisson clients get an error. The CLI does not free it.", what, Short(d.TTL))
 }
 
 // BeginningOf returns the first 100 bytes of a string key, because the whole value can be very

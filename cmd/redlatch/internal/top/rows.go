@@ -16,7 +16,7 @@ import (
 const MaxLocks = 1000
 
 // TooManyLocks is the warning that there are more than [MaxLocks] locks.
-var TooManyLocks = fmt.Sprintf("there are more than %d locks, and those with waiters are preferred; give a pattern", MaxLocks)
+var TooManyLocks = fmt.Sprintf("there are more than %d locks, so those with waiters take priority; specify a pattern", MaxLocks)
 
 // Order is a way to sort the locks.
 type Order struct {
