@@ -5,7 +5,6 @@ package interop
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -38,7 +37,7 @@ func TestJavaKeepsMembersOfAMultiLockUnlessItCallsUnlockAsync(t *testing.T) {
 	}
 	prolong := func(name string) {
 		t.Helper()
-		require.EqualValues(t, 1, live.Do(t, "PEXPIRE", name, fmt.Sprint(time.Hour.Milliseconds())).Int(), name)
+		require.EqualValues(t, 1, live.Do(t, "PEXPIRE", name, "3600000").Int(), name)
 	}
 	says("locked")
 

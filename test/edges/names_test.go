@@ -2,7 +2,7 @@ package edges_test
 
 import (
 	"context"
-	"fmt"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -104,9 +104,10 @@ func TestCachesWithOneKeyBuildTheirOwnValues(t *testing.T) {
 			var readers sync.WaitGroup
 			for i, g := range groups {
 				readers.Go(func() {
-					value, err := new(entry).read(t.Context(), g, fmt.Sprint(i))
-					assert.NoError(t, err)
-					assert.Equal(t, fmt.Sprint(i), value)
+					value, err := new(entry).read(t.Context(), g, strconv.Itoa(i))
+					if assert.NoError(t, err) {
+						assert.Equal(t, strconv.Itoa(i), value)
+					}
 				})
 			}
 			readers.Wait()

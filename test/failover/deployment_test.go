@@ -41,12 +41,6 @@ func (d *deployment) open(o redlatch.Observer, changes ...func(*config.Config)) 
 // master is the server that has the lock.
 func (d *deployment) master() *redistest.Node { return d.MasterOf(d, fixture.LockName) }
 
-// awaitListener waits until somebody listens for the lock on a server.
-func (d *deployment) awaitListener(on *redistest.Node) {
-	d.Helper()
-	d.Until(func() bool { return on.Listeners(d, fixture.LockChannel) > 0 }, "the subscription of a waiter")
-}
-
 // nothingOn waits until a server has no lock.
 func (d *deployment) nothingOn(n *redistest.Node) {
 	d.Helper()

@@ -42,11 +42,11 @@ func TestFolderDecidesTheSuiteOfANewPackage(t *testing.T) {
 	t.Parallel()
 	p := newSuitesProject(t)
 	for suite, want := range map[string]string{
-		"race":   ". base other test/faults user\nobserve/new observe/new",
-		"system": ". test/load\nobserve/new observe/new/test",
-		"alone":  ". test/soak",
+		"race":   ". /base /other /test/faults /user\nobserve/new /observe/new",
+		"system": ". /test/load\nobserve/new /observe/new/test",
+		"alone":  ". /test/soak",
 	} {
-		require.Equal(t, want, p.run(t, "scripts/suites.sh "+suite+" | sed 's|"+module+"/||g'"), suite)
+		require.Equal(t, want, p.run(t, "scripts/suites.sh "+suite+" | sed 's|"+module+"||g'"), suite)
 	}
 	said, err := p.try(t, "scripts/suites.sh smoke")
 	require.Error(t, err, said)
@@ -57,7 +57,7 @@ func TestCheckTestsTheChangedPackagesAndTheirDependents(t *testing.T) {
 	// With the same flags and without cgo, the standard library need not be built again.
 	check := "; GOFLAGS='" + os.Getenv("GOFLAGS") + "' CGO_ENABLED=0 TAGS=extras WITH_RACE= scripts/check.sh"
 	const commit = "; git -c user.name=a -c user.email=a@example.com commit -q -am b"
-	passed := regexp.MustCompile(`(?m)^ok\s+` + module + `/(\S+)`)
+	passed := regexp.MustCompile(`(?m)^ok\s+` + regexp.QuoteMeta(module) + `/(\S+)`)
 	for change, want := range map[string][]string{
 		"echo >>base/p.go":                 {"base", "user"},
 		"echo >>base/p_test.go":            {"base"},
