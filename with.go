@@ -8,11 +8,11 @@ import (
 	"github.com/redlatch/redlatch/internal/ref"
 )
 
-// With returns a lock whose calls have these options. An option of a call comes first: its
-// WithWait, WithMinHold and WithNote replace the same ones, and its WithLease and WithMaxHold
-// replace both. A wait limit is for Lock only, so TryLock stays a single attempt. [TicketsOf]
-// exposes the result's ticket methods, and the options also apply to Resume. If an option is
-// invalid, each acquisition returns an error.
+// With returns a lock that applies the given options to every call. Options passed to a call take
+// precedence: WithWait, WithMinHold and WithNote each override the same option, and either
+// WithLease or WithMaxHold overrides both. A wait limit applies only to Lock, so TryLock still
+// makes a single attempt. [TicketsOf] exposes the result's ticket methods, and the options also
+// apply to Resume. If an option is invalid, every acquisition returns an error.
 func With(l Locker, opts ...AcquireOption) Locker {
 	defaults, err := acquire.Parse(opts, acquire.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})

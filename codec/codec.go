@@ -10,25 +10,26 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// Codec is one of Redisson's codecs, with its default settings. The zero Codec is none, and encodes
-// nothing.
+// Codec is one of Redisson's codecs, with its default settings. The zero Codec is invalid and
+// cannot encode anything.
 type Codec int
 
 const (
-	// String is StringCodec, and LongCodec.
+	// String corresponds to StringCodec and LongCodec.
 	String Codec = iota + 1
 	// Kryo5 is Kryo5Codec without useReferences, the default since Redisson 3.19.
 	Kryo5
-	// Jackson is JsonJacksonCodec. An ObjectMapper of the application can encode differently.
+	// Jackson is JsonJacksonCodec. An application's custom ObjectMapper may encode values
+	// differently.
 	Jackson
-	// Jackson3 is JsonJackson3Codec of Redisson 4, with its default ObjectMapper.
+	// Jackson3 is Redisson 4's JsonJackson3Codec, with its default ObjectMapper.
 	Jackson3
 )
 
-// Value is what a codec can encode: a String, a Long or an Integer of Java, or a [UUID].
+// Value is the set of types that a codec can encode: a Java String, Long or Integer, or a [UUID].
 type Value interface{ ~string | ~int64 | ~int32 }
 
-// String is "string", "kryo5", "jackson" or "jackson3".
+// String returns "string", "kryo5", "jackson" or "jackson3".
 func (c Codec) String() string {
 	switch c {
 	case String:
@@ -43,8 +44,9 @@ func (c Codec) String() string {
 	return "Codec(" + strconv.Itoa(int(c)) + ")"
 }
 
-// Parse returns the codec of a name: what [Codec.String] returns, or the full name of the class in
-// Java, such as "org.redisson.codec.Kryo5Codec". Any other name is an error.
+// Parse returns the codec with the given name, which is either a result of [Codec.String] or a
+// fully qualified Java class name, such as "org.redisson.codec.Kryo5Codec". It returns an error for
+// any other name.
 func Parse(name string) (Codec, error) {
 	switch name {
 	case "string", "org.redisson.client.codec.StringCodec", "org.redisson.client.codec.LongCodec":
@@ -59,9 +61,9 @@ func Parse(name string) (Codec, error) {
 	return 0, fmt.Errorf("the codec %q is not supported; use string, kryo5, jackson or jackson3", clip.Text(name))
 }
 
-// Encode returns the bytes that the codec makes of a value in Java. It fails if c is none of the
-// four codecs, or if a string is not valid UTF-8: no String in Java equals such a one. [UUID] has
-// its own errors.
+// Encode returns the bytes that the codec produces for a value in Java. It fails if c is not one of
+// the four codecs, or if a string is not valid UTF-8, because no Java String equals such a string.
+// See [UUID] for the errors specific to that type.
 func Encode[V Value](c Codec, value V) ([]byte, error) {
 	if c < String || c > Jackson3 {
 		return nil, errors.New(c.String() + " is not a codec; use codec.String, Kryo5, Jackson or Jackson3")

@@ -10,16 +10,16 @@ import (
 	"github.com/redlatch/redlatch/internal/clip"
 )
 
-// UUID is a java.util.UUID, as its text of 36 characters in upper or lower case:
-// codec.UUID(id.String()). Any other text is an error. So are [Jackson] and [Jackson3], whose bytes
-// depend on the release of Redisson: use [UUIDBefore42] or [UUIDSince42] there. Go encodes a UUID
-// as Redisson 3.27 to 4.9 does.
+// UUID is a java.util.UUID in its 36-character text form, in upper or lower case:
+// codec.UUID(id.String()). Any other text is an error. Using it with [Jackson] or [Jackson3] is
+// also an error, because their output depends on the Redisson version; use [UUIDBefore42] or
+// [UUIDSince42] with those codecs. Go encodes a UUID the same way as Redisson 3.27 to 4.9.
 type UUID string
 
-// UUIDBefore42 is a [UUID] of a service on a Redisson before 4.2.
+// UUIDBefore42 is a [UUID] for a service that uses a Redisson version before 4.2.
 type UUIDBefore42 string
 
-// UUIDSince42 is a [UUID] of a service on Redisson 4.2 or later.
+// UUIDSince42 is a [UUID] for a service that uses Redisson 4.2 or later.
 type UUIDSince42 string
 
 // kryoClassUUID introduces a class that has no number. The top bit marks the end of its name.

@@ -47,14 +47,14 @@ const address = "unix:///embedded"
 var errServerConfigured = errors.New("an embedded client does not connect to a server or exclude other processes; " +
 	"leave Servers and Dialer unset, or use redlatch.Open")
 
-// Open returns a client with the default settings, whose locks count within this process only. ctx
-// governs the opening only. Always call Close last, also after Drain or Shutdown.
+// Open returns a client with the default settings. Its locks apply only within this process. ctx
+// applies only to Open itself. Always call Close last, even after Drain or Shutdown.
 func Open(ctx context.Context, opts ...redlatch.Option) (*redlatch.Client, error) {
 	return OpenWith(ctx, config.Config{}, opts...)
 }
 
-// OpenWith is Open with settings. Servers, Dialer and TLS are errors, and a log-in and LazyOpen
-// have no effect. Each Database has locks of its own.
+// OpenWith is like Open, but takes a configuration. Setting Servers, Dialer or TLS is an error;
+// login settings and LazyOpen have no effect. Each Database has its own locks.
 func OpenWith(ctx context.Context, cfg config.Config, opts ...redlatch.Option) (*redlatch.Client, error) {
 	if cfg.Servers.Mode() != config.ModeNone || cfg.Dialer != nil {
 		return nil, &redlatch.Error{Op: "open", Name: "embedded", Err: errServerConfigured}

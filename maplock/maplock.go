@@ -16,7 +16,7 @@ import (
 )
 
 // Key is one key of a map, or one value of a set. It is immutable, safe for concurrent use, and
-// needs no closing.
+// does not need to be closed.
 type Key struct {
 	client     *redlatch.Client
 	collection string // as the caller gave it
@@ -24,11 +24,11 @@ type Key struct {
 	invalid    error
 }
 
-// Of returns the Key for a key of the map, or a value of the set, that has this name and this codec
-// in Java. The key is a string, an int64 for a Long, or an int32 for an Integer. Of sends nothing.
+// Of returns the Key for a map key or set value, given the collection's name and its codec in Java.
+// The key is a string, an int64 for a Long, or an int32 for an Integer. Of makes no request.
 //
-// If the name is invalid, c is no codec, or a string is not valid UTF-8, each call on the key's
-// locks returns redlatch.ErrBadName with the reason.
+// If the name is invalid, c is not a valid codec, or a string is not valid UTF-8, each call on the
+// key's locks returns redlatch.ErrBadName with the reason.
 func Of[V codec.Value](client *redlatch.Client, collection string, c codec.Codec, key V) Key {
 	k := Key{client: client, collection: collection}
 	e := ref.Get(client)

@@ -58,7 +58,7 @@ import (
 	"github.com/redlatch/redlatch/leader"
 )
 
-// Locker is a gocron.Locker.
+// Locker implements gocron.Locker.
 type Locker struct {
 	newLock  func(job string) redlatch.Locker
 	options  []redlatch.AcquireOption
@@ -67,33 +67,32 @@ type Locker struct {
 
 var _ gocron.Locker = (*Locker)(nil)
 
-// NewLocker makes a Locker. newLock gives the lock for the name of a job. So each job needs a name
-// of its own, see gocron.WithName. Jobs with the same name share a lock, and skip each other's
-// runs.
+// NewLocker creates a Locker. newLock returns the lock for a job name, so each job needs a unique
+// name; see gocron.WithName. Jobs with the same name share a lock and skip each other's runs.
 //
 // Use redlatch.WithMinHold with half the job's shortest interval, and pass the Locker to gocron's
-// WithDistributedJobLocker. The wait in the queue of WithLimitConcurrentJobs, the difference
-// between the hosts' clocks and [Locker.RetryFor] must together stay below that minimum hold.
-// Otherwise a late process repeats the run. With that limit, gocron asks for the lock only when a
-// job leaves the queue, so give frequent jobs a scheduler without the limit.
+// WithDistributedJobLocker. The time spent in the WithLimitConcurrentJobs queue, the clock skew
+// between hosts and [Locker.RetryFor] must add up to less than that minimum hold. Otherwise a late
+// process repeats the run. With a concurrency limit, gocron requests the lock only when a job
+// leaves the queue, so give frequent jobs a scheduler without the limit.
 //
-// During the minimum hold, a rerun by hand is skipped, even after a failed run: retry inside the
-// job. A run by hand or at start-up begins a minimum hold too, which can skip the next scheduled
-// run. After a change of the schedule, the old minimum hold skips the new runs until it ends, or
-// until ForceUnlock or the tool's unlock command frees the lock. Free the lock only while the job
-// is idle.
+// During the minimum hold, a manual rerun is skipped, even after a failed run, so retry inside the
+// job. A manual run or a run at startup also starts a minimum hold, which can skip the next
+// scheduled run. After a schedule change, the old minimum hold skips the new runs until it ends, or
+// until ForceUnlock or the CLI's unlock command frees the lock. Free the lock only while the job is
+// idle.
 //
-// Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, the waits of a process that loses
-// add up, until it finds the lock of a later job free again and repeats that job.
+// Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, a process that keeps losing falls
+// further behind with each wait, until it finds a later job's lock free again and repeats that job.
 func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.AcquireOption) *Locker {
 	return &Locker{newLock: newLock, options: opts}
 }
 
-// RetryFor returns a Locker that repeats its attempts for d while the servers fail, so that a short
-// outage costs no run. It never waits for a lock that another process has. A d of 10 s outlasts
-// the default failover pause after a replica has stopped. Keep d below the minimum hold, as
-// [NewLocker] says. With a d of 0 or less, there is one attempt. Any other d below 1 ms is an error
-// of Lock.
+// RetryFor returns a Locker that keeps retrying for d while the servers are failing, so that a
+// short outage does not cause a missed run. It never waits for a lock that another process holds. A
+// d of 10 s outlasts the default failover pause after a replica stops. Keep d below the minimum
+// hold, as described in [NewLocker]. If d is 0 or less, the Locker makes a single attempt. Any
+// other d below 1 ms makes Lock return an error.
 func (l *Locker) RetryFor(d time.Duration) *Locker {
 	retrying := *l
 	retrying.retryFor = d
@@ -103,9 +102,9 @@ func (l *Locker) RetryFor(d time.Duration) *Locker {
 // retryPause is between two attempts of a Locker.
 const retryPause = 250 * time.Millisecond
 
-// Lock makes one attempt, or waits up to the limit of redlatch.WithWait. If another process has the
-// lock, gocron leaves this run out. If the servers fail, Lock repeats that as [Locker.RetryFor]
-// says, until ctx is done.
+// Lock makes one attempt, or waits up to the limit set by redlatch.WithWait. If another process
+// holds the lock, gocron skips this run. If the servers fail, Lock retries as described in
+// [Locker.RetryFor], until ctx is done.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if 0 < l.retryFor && l.retryFor < time.Millisecond {
 		return nil, fmt.Errorf("RetryFor: %v is less than 1ms; a duration needs a unit, such as time.Second", l.retryFor)
@@ -138,13 +137,13 @@ func checked(hold *redlatch.Hold, err error) (*redlatch.Hold, error) {
 	return hold, err
 }
 
-// ErrNotLeader is what Elector.IsLeader returns while this process does not lead.
+// ErrNotLeader is returned by Elector.IsLeader while this process is not the leader.
 var ErrNotLeader = errors.New("redlatch: this process does not lead the schedulers")
 
 // pause is between two attempts while the lock can't be used.
 const pause = time.Second
 
-// Elector is a gocron.Elector.
+// Elector implements gocron.Elector.
 type Elector struct {
 	last     atomic.Pointer[attempt]
 	answered chan struct{} // closed after the first attempt
@@ -154,13 +153,13 @@ type Elector struct {
 
 var _ gocron.Elector = (*Elector)(nil)
 
-// NewElector begins to wait for the lock, and leads while it holds it. The end of ctx, Close or the
-// end of the client ends that, and so does a lock or an option that can never work. After all other
-// errors it tries again.
+// NewElector starts waiting for the lock, and makes this process the leader while it holds the
+// lock. The Elector stops when ctx is done, when Close is called, when the client is closed, or if
+// the lock or an option can never work. It retries after all other errors.
 //
-// Do not pass a context that a signal ends: the next leader would start while jobs still run here.
-// Call Close after the scheduler's Shutdown, which waits for jobs up to gocron's WithStopTimeout.
-// Set that timeout above your longest job.
+// Do not pass a context that is cancelled by a signal: the next leader would start while jobs are
+// still running here. Call Close after the scheduler's Shutdown, which waits for jobs up to
+// gocron's WithStopTimeout. Set that timeout higher than your longest job takes.
 func NewElector(ctx context.Context, lock redlatch.Locker, opts ...redlatch.AcquireOption) *Elector {
 	ctx, end := context.WithCancel(ctx)
 	e := &Elector{answered: make(chan struct{}), end: end, ended: make(chan struct{})}
@@ -198,9 +197,9 @@ func lead(elector, leading context.Context) error {
 	return leading.Err()
 }
 
-// IsLeader returns nil while this process leads, and otherwise ErrNotLeader with the reason. That
-// is redlatch.ErrNotAcquired while another process leads. IsLeader waits for the end of the first
-// attempt, so that jobs can start immediately.
+// IsLeader returns nil while this process is the leader. Otherwise it returns ErrNotLeader with the
+// reason, which is redlatch.ErrNotAcquired if another process is the leader. IsLeader waits for the
+// first attempt to finish, so that jobs can start immediately.
 func (e *Elector) IsLeader(ctx context.Context) error {
 	select {
 	case <-e.answered:
@@ -214,7 +213,7 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 	return nil
 }
 
-// Close gives the leadership up. Stop the scheduler before, so that no job is at work.
+// Close gives up leadership. Stop the scheduler first, so that no job is still running.
 func (e *Elector) Close() error {
 	e.end()
 	<-e.ended

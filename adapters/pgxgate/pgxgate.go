@@ -34,17 +34,17 @@ import (
 	"github.com/redlatch/redlatch/fencedlock/gate/sqlgate"
 )
 
-// DB is where the statements of Update go: a *pgxpool.Pool, a *pgx.Conn or a pgx.Tx.
+// DB executes the statements of Update. It can be a *pgxpool.Pool, a *pgx.Conn or a pgx.Tx.
 type DB interface {
 	Exec(ctx context.Context, query string, args ...any) (pgconn.CommandTag, error)
 	QueryRow(ctx context.Context, query string, args ...any) pgx.Row
 }
 
-// Gate refuses late writers of one table's rows. It holds no connection and is safe for concurrent
-// use.
+// Gate rejects stale writes to the rows of one table. It holds no connection and is safe for
+// concurrent use.
 type Gate struct{ gate *sqlgate.Gate }
 
-// New describes the gate of a table, as sqlgate.New does. The Dialect may be left out.
+// New returns the gate for a table, like sqlgate.New. Dialect may be omitted.
 func New(t sqlgate.Table) (*Gate, error) {
 	if t.Dialect != 0 && t.Dialect != sqlgate.Postgres {
 		return nil, fmt.Errorf("pgxgate: Dialect is %v; set it to Postgres, or leave it unset", t.Dialect)
@@ -60,8 +60,8 @@ func New(t sqlgate.Table) (*Gate, error) {
 var errNilTx = fmt.Errorf("pgxgate: %w: the pgx.Tx is nil", sqlgate.ErrNoTransaction)
 
 // Admit checks the token against the row, sets the row's fence to it, and keeps the row locked
-// until the transaction ends. A nil tx gets sqlgate.ErrNoTransaction. The other errors are those of
-// [sqlgate.Gate.Update]. ctx governs the statements.
+// until the transaction ends. If tx is nil, Admit returns sqlgate.ErrNoTransaction. Other errors
+// are the same as for [sqlgate.Gate.Update]. ctx controls the statements.
 func (g *Gate) Admit(ctx context.Context, tx pgx.Tx, key any, token int64) error {
 	if tx == nil {
 		return errNilTx
@@ -69,7 +69,7 @@ func (g *Gate) Admit(ctx context.Context, tx pgx.Tx, key any, token int64) error
 	return g.Update(ctx, tx, key, token, nil)
 }
 
-// AdmitOrInsert is Admit for a table of fences, in which a key may have no row yet; see
+// AdmitOrInsert is like Admit, but for a table of fences, where a key may not have a row yet; see
 // [sqlgate.Gate.AdmitOrInsert].
 func (g *Gate) AdmitOrInsert(ctx context.Context, tx pgx.Tx, key any, token int64) error {
 	if tx == nil {
@@ -78,8 +78,8 @@ func (g *Gate) AdmitOrInsert(ctx context.Context, tx pgx.Tx, key any, token int6
 	return g.gate.AdmitOrInsertWith(ctx, connection{tx}, key, token)
 }
 
-// AdmitAll is AdmitOrInsert for each lock's name in tokens, the result of redlatch.Hold.Tokens.
-// Call it before the transaction reads anything; see [sqlgate.Gate.AdmitAll].
+// AdmitAll performs AdmitOrInsert for each lock name in tokens, which is the result of
+// redlatch.Hold.Tokens. Call it before the transaction reads anything; see [sqlgate.Gate.AdmitAll].
 func (g *Gate) AdmitAll(ctx context.Context, tx pgx.Tx, tokens map[string]int64) error {
 	if tx == nil {
 		return errNilTx
@@ -87,8 +87,8 @@ func (g *Gate) AdmitAll(ctx context.Context, tx pgx.Tx, tokens map[string]int64)
 	return g.gate.AdmitAllWith(ctx, connection{tx}, tokens)
 }
 
-// Update checks the token and sets columns of the row in one statement, within a transaction or
-// outside; see [sqlgate.Gate.Update]. ctx governs the statements.
+// Update checks the token and sets columns of the row in one statement, inside or outside a
+// transaction; see [sqlgate.Gate.Update]. ctx controls the statements.
 func (g *Gate) Update(ctx context.Context, db DB, key any, token int64, set sqlgate.Values) error {
 	return g.gate.UpdateWith(ctx, connection{db}, key, token, set)
 }

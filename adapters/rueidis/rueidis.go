@@ -34,10 +34,10 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// Config returns the settings for the servers of a client, which was made with these options. It
-// takes over addresses, TLS, user, password, AuthCredentialsFn, AlwaysRESP2, and the database. All
-// other settings have Redlatch's defaults. Options that change where connections lead, or where
-// they come from, are errors: DialFn, DialCtxFn, the Resolver or LocalAddr of a Dialer, and
+// Config returns the settings for the servers of a client that was created with the given options.
+// It copies the addresses, TLS, user, password, AuthCredentialsFn, AlwaysRESP2 and the database.
+// All other settings use Redlatch's defaults. Options that change the destination or source of
+// connections are rejected: DialFn, DialCtxFn, a Dialer's Resolver or LocalAddr, and
 // EnableRedirect.
 func Config(client rueidis.Client, o rueidis.ClientOption) (config.Config, error) {
 	if err := refuse(o); err != nil {

@@ -26,16 +26,16 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// New makes a sync.Locker. Its Lock waits for the lock until ctx ends, also through an outage, and
-// whatever wait limit the lock or its client has. If ctx ends, or waiting can't help, it panics
-// with the error: a sync.Locker has no other way to say so.
+// New returns a sync.Locker. Its Lock method waits for the lock until ctx is done, even through an
+// outage, and ignores any wait limit set on the lock or its client. If ctx is done or waiting
+// cannot help, Lock panics with the error, because a sync.Locker has no other way to report it.
 //
-// From then on each Lock panics with this error, and Unlock does nothing. So the error also comes
-// out of the Wait of a sync.Cond, which calls Lock when its caller has already deferred an Unlock.
-// Unless a Lock has failed, Unlock panics if the sync.Locker is not locked.
+// From then on, every Lock panics with this error, and Unlock does nothing. The panic therefore
+// also propagates out of sync.Cond's Wait, which calls Lock when its caller has already deferred an
+// Unlock. Unless a Lock has failed, Unlock panics if the sync.Locker is not locked.
 //
-// Unlock releases the lock, and can't report a loss. After a loss, goroutines that share the
-// sync.Locker still exclude each other, but not other processes. If you can, use redlatch.Run,
+// Unlock releases the lock, but cannot report that it was lost. After a loss, goroutines that share
+// the sync.Locker still exclude each other, but not other processes. If you can, use redlatch.Run,
 // which does not have these limits.
 func New(ctx context.Context, lock redlatch.Locker) sync.Locker {
 	return &locker{ctx: ctx, lock: lock, inside: make(chan struct{}, 1)}

@@ -9,8 +9,8 @@ import (
 	"github.com/redlatch/redlatch/internal/valuehash"
 )
 
-// MaxValues is the most values that one group can have. One script visits all of them, at each
-// acquisition, renewal and release, and the server answers nobody else meanwhile.
+// MaxValues is the maximum number of values in a group. A single script visits all of them on every
+// acquisition, renewal and release, and blocks the server while it does so.
 const MaxValues = 50_000
 
 var errTooManyValues = fmt.Errorf("the group has more than %d values, so its scripts would block the server for all clients; "+
