@@ -1,32 +1,34 @@
-// Package embedded has locks that do not exclude other processes: they are in the memory of this
-// process, and need no Redis. It is for a product that can run on a single node, and for
+// Package embedded provides locks that do not exclude other processes: they live in this process's
+// memory and do not need Redis. It is meant for products that can run on a single node, and for
 // development.
 //
 //	client, err := embedded.Open(ctx)
 //	…
 //	err = redlatch.Run(ctx, rlock.New(client, "lock:order:1001"), pack)
 //
-// The client is an ordinary client, whose scripts run in an interpreter for Lua. So all kinds of
-// lock, semaphores, latches and tickets work as with a server. No port and no file is opened, so
-// the tool redlatch can't see these locks; use the lock's Inspect. Only a program that imports this
-// package or redlatchtest links the interpreter.
+// The client is an ordinary client whose scripts run in a Lua interpreter, so all kinds of lock,
+// semaphores, latches and tickets work as they do with a server. No port or file is opened, so the
+// redlatch CLI cannot see these locks; use the lock's Inspect method instead. Only a program that
+// imports this package or redlatchtest links the interpreter.
 //
-// Never use it as a fallback while Redis is down: each process would get every lock.
+// Never use it as a fallback while Redis is down: each process would acquire every lock.
 //
 // # Lifetime
 //
-// All embedded clients of a process share their locks. As with a server, what a closed client has
-// held stays until its lease ends. Everything ends with the process, also tickets and the counters
-// of fencing tokens. Tokens follow the clock, so those of the next process are still greater.
+// All embedded clients in a process share their locks. As with a server, locks held by a closed
+// client remain until their leases expire. Everything is lost when the process exits, including
+// tickets and fencing token counters. Tokens are based on the clock, so the next process's tokens
+// are still greater.
 //
 // # Memory
 //
-// A lock that was released or has expired leaves nothing. What stays in Redis stays here too: one
-// counter for each name of a fenced lock or a semaphore, until it is deleted. Those of fenced locks
-// expire with config.Config.TokenIdleAfter. The record of a long hold goes within 5 s of its
-// release, or at Close. If Close leaves the lock to expire, the record ends up to 10 minutes later.
+// A lock that was released or has expired leaves nothing behind. Whatever would persist in Redis
+// persists here too: one counter for each fenced lock or semaphore name, until it is deleted. The
+// counters of fenced locks expire with config.Config.TokenIdleAfter. The record of a long hold is
+// removed within 5 s of its release, or at Close. If Close leaves the lock to expire, the record
+// expires up to 10 minutes later.
 //
-// For tests with faults, or with testing/synctest, use package redlatchtest.
+// For tests that inject faults or use testing/synctest, use package redlatchtest.
 package embedded
 
 import (

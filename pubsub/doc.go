@@ -1,5 +1,5 @@
-// Package pubsub is not needed by applications. Its names have no promise of compatibility. It lets
-// all waiters of a client share one subscription per channel, and one connection for all channels.
+// Package pubsub is not needed by applications. Its API has no compatibility guarantee. It lets all
+// waiters of a client share one subscription per channel, and one connection for all channels.
 //
 // # Overview
 //
@@ -7,22 +7,23 @@
 // makes the Hub subscribe, and the others share the subscription. After the last member has left,
 // the subscription lingers for a while before the Hub unsubscribes.
 //
-// An event wakes the members: a Go channel with room for one, so several events can merge into one
-// wake-up. A wake-up only means "ask Redis again". A waiter that missed one still has the lock's
-// TTL and a slow poll. This order misses nothing:
+// Events wake the members through a Go channel with a buffer of one, so several events can merge
+// into one wake-up. A wake-up only means "ask Redis again". A waiter that missed one still has the
+// lock's TTL and a slow poll. The following sequence never misses a release:
 //
 //	try → Join → until Confirmed: wait for Wake → try → wait for Wake → try → … → Leave
 //
-// The second try sees a release before the confirmation, and a release after it wakes the waiter.
-// Each of these events wakes: a message of any content (wire-protocol.md §1), a confirmation, a
-// refusal, the loss of the connection, and Close. Events before the Join don't, so ask Confirmed
-// before the first wait. If it is true then, and HeardSince the first try is false, the second try
-// is not needed: the subscription is older than the first one.
+// The second try sees any release that happened before the confirmation, and any later release
+// wakes the waiter. Each of these events causes a wake-up: a message of any content
+// (wire-protocol.md §1), a confirmation, a refusal, the loss of the connection, and Close. Events
+// before the Join do not, so check Confirmed before the first wait. If it is true then, and
+// HeardSince the first try is false, the second try is not needed: the subscription is older than
+// the first try.
 //
-// The Hub has the table of channels and members. The link has the connection. One goroutine
+// The Hub owns the table of channels and members, and the link owns the connection. One goroutine
 // compares what the table wants with what the server has confirmed, and sends the difference in
-// pipelined batches. There is no goroutine and no timer per channel, and nothing runs while nothing
-// happens.
+// pipelined batches. There is no goroutine or timer per channel, and nothing runs while the Hub is
+// idle.
 //
 // # What is guaranteed
 //
@@ -33,15 +34,15 @@
 //   - Each message wakes every Subscription of its channel, or goes to its function: see
 //     Hub.JoinReading.
 //   - Join, Leave, Confirmed, HeardSince and Err never wait for the network.
-//   - After the last member has left and the linger time is over, neither the server nor the table
-//     has the channel. This is also true if the server refused or never confirmed it.
+//   - After the last member has left and the linger time has elapsed, neither the server nor the
+//     table retains the channel. This is also true if the server refused or never confirmed it.
 //
 // # What is not guaranteed
 //
 //   - One wake-up per message. Wake-ups merge, and some come without a message.
 //   - That the server still has a Confirmed subscription at this moment. The Hub notices a dead
 //     connection when it ends or when rueidis's ping fails (after KeepAlive plus ConnWriteTimeout).
-//     Until then messages are lost, and the waiter's poll must do.
+//     Until then messages are lost, and the waiter's poll has to make up for them.
 //   - An order between channels, or between the members of one channel.
 //   - That the server drops a channel at once. The Hub does not unsubscribe while the server has
 //     problems (see below). A user without permission to UNSUBSCRIBE keeps its subscriptions until
@@ -49,25 +50,25 @@
 //
 // # Failure handling
 //
-// The connection is lost, or a reply takes longer than 10 s (2 s for UNSUBSCRIBE): the Hub wakes
+// If the connection is lost or a reply takes longer than 10 s (2 s for UNSUBSCRIBE), the Hub wakes
 // all members, and none is Confirmed. It forgets channels without members. While there are members,
-// it connects again with growing pauses (Options.Retry), otherwise at the next Join. Then it
+// it reconnects with backoff (Options.Retry); otherwise it reconnects at the next Join. Then it
 // subscribes again, and wakes each member when its channel is confirmed.
 //
-// The server drops one channel, for example because a sharded channel's slot moved: the same, but
-// for this channel only.
+// If the server drops one channel, for example because a sharded channel's slot moved, the Hub does
+// the same for that channel only.
 //
-// The server refuses a channel: if the refusal can pass, such as LOADING, BUSY, OOM or
-// CLUSTERDOWN, the Hub tries again with growing pauses. Any other refusal, such as NOPERM, MOVED or
-// an unknown command, becomes the Err of the present members. The next Join tries again.
+// If the server rejects a channel with a temporary error, such as LOADING, BUSY, OOM or
+// CLUSTERDOWN, the Hub retries with backoff. Any other error, such as NOPERM, MOVED or an unknown
+// command, becomes the Err of the current members. The next Join tries again.
 //
-// The server refuses an UNSUBSCRIBE, as a cluster's node without slots does: the Hub closes the
-// connection, and goes on as if it were lost. It does not for MOVED or a forbidden command.
+// If the server rejects an UNSUBSCRIBE, as a cluster node without slots does, the Hub closes the
+// connection and treats it as lost. It does not do this for MOVED or a forbidden command.
 //
-// The server runs a long script, or can't write to its disk: the Hub postpones each UNSUBSCRIBE.
-// rueidis 1.0.79 panics when it sends that command to such a server, so the Hub first sends PING.
-// The user needs +ping, +subscribe and +unsubscribe (or +ssubscribe and +sunsubscribe), and the
-// channels (&redisson_* for Redisson's).
+// If the server is running a long script or cannot write to its disk, the Hub postpones each
+// UNSUBSCRIBE. rueidis 1.0.79 panics when it sends that command to such a server, so the Hub first
+// sends PING. The user needs +ping, +subscribe and +unsubscribe (or +ssubscribe and +sunsubscribe),
+// and the channels (&redisson_* for Redisson's).
 //
-// The server is frozen: Close waits for at most 1 s.
+// If the server is frozen, Close waits for at most 1 s.
 package pubsub

@@ -1,4 +1,4 @@
-// Package redlatchtest has a Redis in memory for the unit tests of code that locks.
+// Package redlatchtest provides an in-memory Redis server for unit testing code that uses locks.
 //
 //	func TestOrderIsShippedOnce(t *testing.T) {
 //		synctest.Test(t, func(t *testing.T) {
@@ -13,30 +13,31 @@
 //		})
 //	}
 //
-// It needs no process and no port, and runs the same scripts as a real server. So all kinds of
-// locks work as in production. They wait, wake each other, renew their leases and lose them.
+// It needs no separate process or port, and runs the same scripts as a real server, so all kinds of
+// lock work as they do in production. They wait, wake each other, renew their leases and lose them.
 //
 // # Time
 //
 // In a test with testing/synctest, time.Sleep drives the clock of the server and of all clients: an
-// hour passes in a moment, with all renewals and the ends of all leases. Without synctest, the
-// clocks are real, and [Server.Advance] lets the server's leases end early.
+// hour passes in a moment, including all renewals and lease expiries. Without synctest, the clocks
+// are real, and [Server.Advance] makes the server's leases expire early.
 //
 // # Faults
 //
-// [Server.Lose] deletes locks as a failover or an operator does. [Server.Delay], [Server.Freeze]
-// and [Server.Down] are for a slow network, a silent server and no server. To let a holder crash,
-// call [Server.Down], close the holder's client, and call [Server.Up]: its locks stay until their
-// leases end. Without Down, redlatch.Run would release its lock while the client closes.
+// [Server.Lose] deletes locks as a failover or an operator would. [Server.Delay], [Server.Freeze]
+// and [Server.Down] simulate a slow network, an unresponsive server and a server that is down. To
+// simulate a holder's crash, call [Server.Down], close the holder's client, and call [Server.Up]:
+// its locks remain until their leases expire. Without Down, redlatch.Run would release its lock
+// while the client closes.
 //
 // # Limits
 //
-// It is a single server: no cluster, no replicas, no TLS and no passwords. Only clients of the same
-// process reach it. It knows the commands of locks, and few others. Test the rest with a real
-// Redis.
+// It is a single server: no cluster, no replicas, no TLS and no passwords. Only clients in the same
+// process can reach it. It supports the commands that locks use, and few others. Test the rest with
+// a real Redis.
 //
 // # Without a server
 //
-// [Locker] is a lock for code that takes a redlatch.Locker and needs no exclusion in its test.
-// [NewFencedLocker] makes a Locker whose holds have fencing tokens.
+// [Locker] is a lock for code that takes a redlatch.Locker and does not need mutual exclusion in
+// its tests. [NewFencedLocker] returns a Locker whose holds have fencing tokens.
 package redlatchtest

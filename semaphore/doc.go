@@ -1,41 +1,44 @@
-// Package semaphore lets up to N holders in at a time. It has Redisson's two semaphores, and Go and
-// Java can share each.
+// Package semaphore admits up to N holders at a time. It implements both of Redisson's semaphores,
+// and Go and Java can share either one.
 //
-// Use [NewExpirable] unless Java already uses the other one. Its permits are holds, as those of a
-// lock are: they are renewed while the work runs, and come back by themselves after a crash.
+// Use [NewExpirable] unless Java already uses the other kind. Its permits are holds, just like a
+// lock's: they are renewed while your function runs, and are returned automatically after a crash.
 //
 //	exports := semaphore.NewExpirable(client, "lock:exports", semaphore.Total(5))
 //	err := redlatch.Run(ctx, exports, export)
 //
-// [New] is only a number. Nobody owns its permits, so those of a process that crashes are gone for
-// good. It is for permits that one process takes and another one makes, such as a stock.
+// [New] returns a plain counter. Its permits have no owner, so those taken by a process that
+// crashes are lost for good. Use it for permits that one process consumes and another produces,
+// such as items in stock.
 //
-// The two must not share a name. Nothing in Redis tells them from each other, or from any other
-// integer under that name.
+// The two must not share a name. Nothing in Redis distinguishes them from each other, or from any
+// other integer under that name.
 //
 // # Waiting
 //
-// Waiters of all Go processes are served in the order of their calls, so one for several permits
-// holds back those behind it. These may hold what it waits for, so they pass it after 2 s or more,
-// and then at doubling intervals. On a [Semaphore] it holds nobody back for more than 2 s, and
-// makes no call fail. Java's waiters get turns of their own. Java and single attempts ignore the
-// order. Only the oldest call of a process has a place, so later calls of other processes can pass
-// the rest of a distant one's backlog. Waiters with too little time left can be skipped, as at a
-// plain lock.
+// Waiters from all Go processes are served in the order of their calls, so a waiter that needs
+// several permits holds back those behind it. Because those may hold the permits that it is waiting
+// for, they overtake it after 2 s or more, and then at doubling intervals. On a [Semaphore], such a
+// waiter never holds anybody back for more than 2 s, and never causes a call to fail. Java's
+// waiters get their own turns. Java and single attempts ignore the order. Only a process's oldest
+// call has a place in the wait list, so later calls from other processes can overtake the rest of a
+// distant process's backlog. As with a plain lock, waiters with too little time left can be
+// skipped.
 //
 // # Errors
 //
-// All errors are a *redlatch.Error. Besides those that a method names, they match ctx.Err(),
-// redlatch.ErrUnavailable, ErrNotReplicated, ErrClosed, ErrWrongType or ErrBadName. A call returns
-// at most 0.1 s after its ctx is done.
+// All errors have the type *redlatch.Error. In addition to the errors listed for each method, they
+// can match ctx.Err(), redlatch.ErrUnavailable, ErrNotReplicated, ErrClosed, ErrWrongType or
+// ErrBadName. A call returns at most 0.1 s after its ctx is done.
 //
-// Each call counts once at most, also when its answer is lost or no replica confirms it. A change
-// that the ACL refuses changes nothing. After an error:
+// Each call is applied at most once, even if its reply is lost or no replica confirms it. If the
+// ACL rejects a change, nothing is modified. After an error:
 //
-//   - What takes permits has taken none. The client gives back what the server has granted. For a
-//     [Semaphore] it must reach the server within 5 minutes for that, and logs it if it can't.
-//   - What adds or releases permits has not counted, unless the error is redlatch.ErrPending. Then
-//     the client completes it in the background, so it must not be repeated. These calls also count
-//     when ctx is already done.
-//   - What sets or deletes something may have done so, and can be repeated.
+//   - A call that acquires permits has acquired none. The client returns any that the server
+//     granted. For a [Semaphore], it must reach the server within 5 minutes to do so, and logs a
+//     message if it cannot.
+//   - A call that adds or releases permits has had no effect, unless the error is
+//     redlatch.ErrPending. In that case the client completes it in the background, so it must not
+//     be repeated. These calls take effect even if ctx is already done.
+//   - A call that sets or deletes something may have taken effect, and can be retried.
 package semaphore

@@ -1,11 +1,11 @@
-// Package gocron lets the schedulers of several processes share their jobs, so that only one
-// process does each run. It is for programs that use github.com/go-co-op/gocron/v2, which the code
-// below imports as cron. For a new job, prefer Redlatch's package periodic, which needs no minimum
-// hold to be chosen.
+// Package gocron lets schedulers in several processes share jobs, so that each run happens in only
+// one process. It is for programs that use github.com/go-co-op/gocron/v2, which the code below
+// imports as cron. For a new job, prefer Redlatch's periodic package, which does not require you to
+// choose a minimum hold.
 //
-// With a [Locker], each run of a CronJob is done by whoever gets its lock. The minimum hold keeps
-// that lock after a short run, so that a late process does not repeat the run. Give each job its
-// own Locker, with a minimum hold of half the job's shortest interval:
+// With a [Locker], each run of a CronJob is performed by the process that acquires its lock. The
+// minimum hold keeps that lock after a short run, so that a late process does not repeat the run.
+// Give each job its own Locker, with a minimum hold of half the job's shortest interval:
 //
 //	locker := gocron.NewLocker(func(job string) redlatch.Locker {
 //		return rlock.New(client, "lock:job:"+job)
@@ -13,32 +13,33 @@
 //	_, err := scheduler.NewJob(cron.CronJob("0 3 * * *", false), cron.NewTask(report),
 //		cron.WithName("report"), cron.WithDistributedJobLocker(locker))
 //
-// With an [Elector], one process does all jobs until it ends:
+// With an [Elector], one process runs all the jobs until it stops:
 //
-//	// With a signal's context, the next leader would start while jobs still run here.
+//	// With a signal's context, the next leader would start while jobs are still running here.
 //	elector := gocron.NewElector(context.Background(), rlock.New(client, "lock:scheduler"))
 //	defer elector.Close()
 //	scheduler, err := cron.NewScheduler(cron.WithDistributedElector(elector))
 //
 // # What is not guaranteed
 //
-// A DurationJob counts from the start of its process. So with a Locker, each process may do it in
-// its turn. Use a CronJob, or an Elector.
+// A DurationJob measures its interval from the start of its own process, so with a Locker, every
+// process may run it in turn. Use a CronJob or an Elector instead.
 //
-// If the servers are away when a job is due, and stay away for longer than [Locker.RetryFor]
-// allows, no process does this run. With a Locker, the function in cron.AfterLockError gets the
-// error. It also gets redlatch.ErrNotAcquired when another process does the run.
+// If the servers are unavailable when a job is due, and for longer than [Locker.RetryFor] allows,
+// no process performs that run. With a Locker, the function passed to cron.AfterLockError receives
+// the error. It also receives redlatch.ErrNotAcquired when another process performs the run.
 //
 // With an Elector, runs are skipped between a leader's crash and the end of its lease.
 //
-// A job does not learn that its lock or the leadership is lost, and another process may begin the
-// next run. A long job does its work in redlatch.Run, with a lock of another name. The context of
-// the work ends when that lock is lost.
+// A job is not notified if its lock or the leadership is lost, and another process may start the
+// next run. A long job should do its work inside redlatch.Run, using a lock with a different name.
+// Your function's context is then cancelled if that lock is lost.
 //
 // # Sharing jobs with Java
 //
-// Java services can take part with Redisson's getLock. But a job that Java unlocks after its run
-// runs again if Go comes later. [Moving jobs from Java] says what to do, also for an Elector.
+// Java services can take part with Redisson's getLock. However, if Java unlocks a job after running
+// it and Go arrives later, the job runs again. [Moving jobs from Java] explains what to do,
+// including for an Elector.
 //
 // [Moving jobs from Java]: https://github.com/redlatch/redlatch/blob/main/docs/java-jobs.md
 package gocron

@@ -1,9 +1,9 @@
-// Package pgxgate runs transactions of github.com/jackc/pgx/v5 under locks, and keeps a former
-// holder of a lock from overwriting the work of a later holder. It is for programs that use pgx
-// without database/sql. Its release of pgx needs PostgreSQL 15 or newer.
+// Package pgxgate runs github.com/jackc/pgx/v5 transactions under locks, and prevents a former lock
+// holder from overwriting the work of a later holder. It is for programs that use pgx without
+// database/sql. The pgx version that it uses requires PostgreSQL 15 or newer.
 //
-// [NewDB] is the DB of package [sqltx] for pgx. Its Run takes the lock, lets the row check the
-// lock's fencing token, calls your work, commits, and then releases the lock:
+// [NewDB] returns a [sqltx] DB for pgx. Its Run method acquires the lock, checks the lock's fencing
+// token against the row, calls your function, commits, and then releases the lock:
 //
 //	db := pgxgate.NewDB(pool, pgx.TxOptions{})
 //	stock, err := sqltx.InRows[string](client, "lock:stock:",
@@ -14,14 +14,15 @@
 //		return err
 //	})
 //
-// [Gate] is for a token from another process, or a transaction that another library owns. Package
-// [sqlgate] has the rules for that, and describes the tables, the guarantees and the errors.
+// Use [Gate] if the token comes from another process, or if another library owns the transaction.
+// Package [sqlgate] explains the rules for those cases, and describes the tables, guarantees and
+// errors.
 //
 // # What is not guaranteed
 //
 //   - A fence does not stop a writer that never checks its token.
-//   - Java's tokens begin at 1 again when Redis loses data. The gate refuses them until Go has
-//     taken that lock.
+//   - Java's tokens restart at 1 when Redis loses data. The gate rejects them until Go has acquired
+//     that lock.
 package pgxgate
 
 import (

@@ -1,5 +1,5 @@
-// Package rueidis makes a config.Config from a client of github.com/redis/rueidis and its options.
-// So a program that already uses rueidis describes its servers and its log-in only once. Both
+// Package rueidis builds a config.Config from a github.com/redis/rueidis client and its options, so
+// that a program that already uses rueidis configures its servers and credentials only once. Both
 // packages have the same name, so rename one of them:
 //
 //	import lockrueidis "github.com/redlatch/redlatch/adapters/rueidis"
@@ -10,15 +10,16 @@
 //	}
 //	client, err := redlatch.Open(ctx, cfg)
 //
-// Redlatch makes connections of its own: it must know which server has answered, and send no
-// request twice.
+// Redlatch opens its own connections, because it must know which server replied and must never send
+// a request twice.
 //
 // # What is not guaranteed
 //
-//   - The result for a standalone client is a config.Single, which says nothing if a proxy hides
-//     the server's replicas. If you know that there are replicas, use config.Servers.AsPrimary.
-//   - Timeouts, retries and the size of the pool are not copied. [Config] lists what is copied, and
-//     the options that it refuses, such as a dial function.
+//   - The result for a standalone client is a config.Single, which gives no warning if a proxy
+//     hides the server's replicas. If you know that there are replicas, use
+//     config.Servers.AsPrimary.
+//   - Timeouts, retries and the pool size are not copied. [Config] lists what is copied and which
+//     options are rejected, such as a dial function.
 package rueidis
 
 import (

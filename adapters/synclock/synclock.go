@@ -1,18 +1,20 @@
-// Package synclock makes a sync.Locker of a lock, for code that takes one, such as sync.NewCond.
+// Package synclock adapts a lock to sync.Locker, for code that requires one, such as sync.NewCond.
 //
 //	mu := synclock.New(ctx, rlock.New(client, "lock:order:1001"))
 //	mu.Lock()
 //	defer mu.Unlock()
 //
-// A sync.Locker has no context and returns no error. So where you can change the code, use
+// A sync.Locker has no context and returns no error. If you can change the code, prefer
 // [redlatch.Run], which does not have the limits below.
 //
 // # What is not guaranteed
 //
-//   - The work does not learn that the lock is lost. It goes on while another process has the lock.
+//   - Your code is not notified if the lock is lost. It keeps running while another process holds
+//     the lock.
 //   - Lock has no wait limit, and waits through an outage of Redis.
-//   - Lock panics if ctx ends, or if waiting can't help, as after the client was closed. Each later
-//     Lock panics too. So give [New] a context that lasts as long as the sync.Locker is in use.
+//   - Lock panics if ctx is done or if waiting cannot help, for example after the client is closed.
+//     Every later Lock panics too, so give [New] a context that lasts as long as the sync.Locker is
+//     in use.
 package synclock
 
 import (
