@@ -34,11 +34,11 @@
 // Each call is applied at most once, even if its reply is lost or no replica confirms it. If the
 // ACL rejects a change, nothing is modified. After an error:
 //
-//   - A call that acquires permits has acquired none. The client returns any that the server
-//     granted. For a [Semaphore], it must reach the server within 5 minutes to do so, and logs a
-//     message if it cannot.
-//   - A call that adds or releases permits has had no effect, unless the error is
-//     redlatch.ErrPending. In that case the client completes it in the background, so it must not
-//     be repeated. These calls take effect even if ctx is already done.
+//   - A call to acquire permits has acquired none. The client returns any that the server granted.
+//     For a [Semaphore], it must reach the server within 5 minutes to do so, and logs a message if
+//     it cannot.
+//   - A call to add or release permits has had no effect, unless the error is redlatch.ErrPending.
+//     In that case the client completes it in the background, so it must not be repeated. These
+//     calls take effect even if ctx is already done.
 //   - A call that sets or deletes something may have taken effect, and can be retried.
 package semaphore

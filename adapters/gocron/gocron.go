@@ -160,7 +160,7 @@ var _ gocron.Elector = (*Elector)(nil)
 //
 // Do not pass a context that is cancelled by a signal: the next leader would start while jobs are
 // still running here. Call Close after the scheduler's Shutdown, which waits for jobs up to
-// gocron's WithStopTimeout. Set that timeout higher than your longest job takes.
+// gocron's WithStopTimeout. Make that timeout longer than your longest job.
 func NewElector(ctx context.Context, lock redlatch.Locker, opts ...redlatch.AcquireOption) *Elector {
 	ctx, end := context.WithCancel(ctx)
 	e := &Elector{answered: make(chan struct{}), end: end, ended: make(chan struct{})}

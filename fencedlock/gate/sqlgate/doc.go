@@ -60,8 +60,8 @@
 // transaction that inserted a name rolls back, the transactions that wait for that name lock the
 // gap around it. New names in that gap wait for them, and two such waiters can deadlock, even if
 // they were waiting for different names of one AdmitAll. MySQL then rolls back one of the waiters,
-// which can then start again. Such waiters exist only after a holder has lost its lock. To rule
-// this out, insert the row with fence 0 beforehand, for example together with the account.
+// which can start again. Such waiters exist only after a holder has lost its lock. To rule this
+// out, insert the row with fence 0 beforehand, for example together with the account.
 //
 // # What is guaranteed
 //
@@ -69,11 +69,12 @@
 //
 //	UPDATE orders SET fence = ?, state = ? WHERE id = ? AND fence <= ?
 //
-// The statement also checks the type of the fence. If it changes no row, and only then, a second
-// statement reads the row to find out why: *gate.StaleError with the newest token, ErrNoRow, or an
-// error that says what is wrong with the table. Values are passed as arguments, never as SQL text.
-// Names of tables and columns are checked and quoted. Because of the quoting, a name must match
-// what the database stores: PostgreSQL stores names that were created without quotes in lower case.
+// The statement also checks the type of the fence. A second statement runs only if no row was
+// changed. It reads the row to determine the result: *gate.StaleError with the newest token,
+// ErrNoRow, or an error that says what is wrong with the table. Values are passed as arguments,
+// never as SQL text. Names of tables and columns are checked and quoted. Because of the quoting, a
+// name must match what the database stores: PostgreSQL stores names that were created without
+// quotes in lower case.
 //
 // # What is not guaranteed
 //
@@ -86,7 +87,7 @@
 // The page on [transactions] lists the setting that aborts such a transaction, for each database.
 //
 // At an isolation level that works on a snapshot, the database may reject the statement because the
-// row was changed in the meantime (PostgreSQL's 40001, SQLite's SQLITE_BUSY, a deadlock of any
+// row was changed in the meantime (PostgreSQL's 40001, SQLite's SQLITE_BUSY, a deadlock in any
 // database). In that case nothing was written. The driver's error is available through errors.As.
 // The caller that began the transaction has to restart it.
 //
