@@ -30,10 +30,10 @@ func (m *matrix) document() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Compatibility: supported Redisson versions\n\n"+
 		"<!-- make matrix writes this page; change tools/matrix instead. -->\n\n"+
-		"Go and a real Redisson share locks, semaphores, countdown latches and tickets. A check tries\n"+
+		"Go and a real Redisson share locks, semaphores, countdown latches and tickets. Each check tests\n"+
 		"[one behaviour](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or the reverse.\n"+
-		"An older release has fewer checks where it lacks a feature. Numbers in brackets refer to the\n"+
-		"[known differences](#known-differences). The results are those of `make matrix` at commit %s.\n\n",
+		"An older release has fewer checks if it lacks some features. Numbers in brackets refer to the\n"+
+		"[known differences](#known-differences). The results come from `make matrix` at commit %s.\n\n",
 		strings.Join(m.commits(), ", "))
 	topologies := m.distinct(func(c *cell) string { return c.Topology })
 	fmt.Fprintf(&b, "| Redisson | %s |\n| --- |%s\n", strings.Join(topologies, " | "), strings.Repeat(" --- |", len(topologies)))
@@ -129,7 +129,7 @@ func serverName(version string) string {
 }
 
 func describeDifferences(b *strings.Builder) {
-	b.WriteString("\n## Known differences\n\nAn asterisk marks those that the matrix does not test.\n\n" +
+	b.WriteString("\n## Known differences\n\nAn asterisk marks differences that the matrix does not test.\n\n" +
 		"| | Redisson | difference | what to do |\n| --- | --- | --- | --- |\n")
 	for i, d := range differences {
 		mark := ""

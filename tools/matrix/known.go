@@ -120,9 +120,9 @@ var differences = []*difference{
 	{
 		name:       "write release",
 		what:       "Releasing an expired write lock reports no error.",
-		reason:     "Redisson takes the missing key for a successful release.",
+		reason:     "Redisson treats the missing key as a successful release.",
 		before:     "3.44.0",
-		workaround: "In Java, check `isHeldByCurrentThread()` as the work's last step, and call `unlock()` in any case. Go returns `ErrLost`.",
+		workaround: "In Java, check `isHeldByCurrentThread()` after your work, and always call `unlock()`. Go returns `ErrLost`.",
 		topics:     []string{"write: hold counts"},
 		says:       `Expected error with "not held by this owner" in chain but got nil`,
 	},
@@ -170,8 +170,8 @@ var differences = []*difference{
 	},
 	{
 		name: "latches", untried: true, from: "3.52.0", before: "4.3.0",
-		what:       "Keys `redisson_unlock_latch:…` stay for up to 20 s after each release in Java.",
-		reason:     "Redisson deletes them under a wrong name.",
+		what:       "Keys `redisson_unlock_latch:…` remain for up to 20 s after each release in Java.",
+		reason:     "Redisson deletes them under the wrong name.",
 		workaround: "Nothing: they expire.",
 	},
 	{
@@ -183,7 +183,7 @@ var differences = []*difference{
 	},
 	{
 		name: "permit ids", before: "3.17.0",
-		what:       "Neither language can renew or release a permit of the other by its id.",
+		what:       "Neither language can renew or release the other's permits by id.",
 		reason:     "Redisson stores the id as text.",
 		workaround: "Release each permit in the language that took it. Exclusion and expiry are not affected.",
 		topics:     []string{"expirable: the other side renews and releases a permit by its id"},
@@ -198,14 +198,14 @@ var differences = []*difference{
 	},
 	{
 		name: "several permits", before: "3.23.4", absent: true,
-		what:       "An expirable semaphore gives one permit for each call.",
-		workaround: "Nothing: Go can take several beside it.",
+		what:       "An expirable semaphore grants only one permit per call.",
+		workaround: "Nothing: Go can still take several.",
 		// Before 3.17.0 the random programs can't run for the ids, too: they compare them as bytes.
 		topics: []string{"expirable: .* behind a waiter for 2", "expirable: a waiter for several .*", "expirable: random programs .*"},
 	},
 	{
 		name: "fair lease", before: "3.32.0",
-		what:       "A Java waiter of a fair lock does not learn that `Resume` has shortened the lease. Without a release, it sleeps until the old end.",
+		what:       "A Java waiter on a fair lock does not learn that `Resume` has shortened the lease. Without a release, it sleeps until the old lease ends.",
 		workaround: "Give `Detach` a short lease, or limit the wait in Java.",
 		topics:     []string{"fair: a ticket resumed with a shorter lease .*"},
 		says:       "the waiter slept through the message",
@@ -219,12 +219,12 @@ var differences = []*difference{
 	},
 	{
 		name: "several wake-ups", untried: true, from: "3.23.4", before: "3.51.0",
-		what:       "A thread that waits for n expiring permits asks again only after n messages. If n is at most 16, Go sends them within 0.25 s.",
+		what:       "A thread that waits for n expiring permits retries only after n messages. If n is at most 16, Go sends them within 0.25 s.",
 		workaround: "For more, give permits a lease that Java can wait for, or upgrade Java.",
 	},
 	{
 		name: "fair deadlines", untried: true, before: "4.9.0",
-		what:       "A frozen waiter can block a fair lock for 5 minutes, and waiters can lose their places during a hold that is longer than that.",
+		what:       "A frozen waiter can block a fair lock for 5 minutes, and waiters can lose their places during a longer hold.",
 		reason:     "Redisson neither renews a waiter's deadline, nor reads the deadlines that others renew.",
 		workaround: "Limit the waits, or upgrade Java.",
 	},
