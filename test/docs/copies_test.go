@@ -28,11 +28,11 @@ func packAndShip(ctx context.Context, client *redlatch.Client, pack task, ship f
 	case errors.Is(err, redlatch.ErrNotAcquired):
 		return nil // another owner has it: try later
 	case err != nil:
-		return err // such as ErrUnavailable: Redis does not answer
+		return err // such as ErrUnavailable: Redis is not responding
 	}
 	defer hold.Unlock(ctx) // releases even if ctx has ended by then
 
-	// Work with the context of the hold. It ends when the lock is lost.
+	// Use the hold's context, which is cancelled if the lock is lost.
 	if err := pack(hold.Context()); err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func packAndShip(ctx context.Context, client *redlatch.Client, pack task, ship f
 
 func lead(ctx context.Context, client *redlatch.Client, bill task) error {
 	err := leader.Run(ctx, rlock.New(client, "lock:billing:leader"), func(ctx context.Context) error {
-		return bill(ctx) // ctx ends when this process does not lead any more
+		return bill(ctx) // ctx is cancelled when this process stops leading
 	}, redlatch.WithNote("10.0.0.7:8080")) // for the followers
 	return err
 }

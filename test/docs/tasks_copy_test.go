@@ -96,7 +96,7 @@ func payOnce(ctx context.Context, client *redlatch.Client, results Store, custom
 		defer cancel()
 		result, found, err = results.Get(lookup, payment)
 		if found || err != nil {
-			return err // if found, an earlier request has paid meanwhile
+			return err // if found, an earlier request has already paid
 		}
 		result, err = pay(ctx)
 		if err != nil {
@@ -137,7 +137,7 @@ func migrate(ctx context.Context, cfg config.Config, version func(context.Contex
 	steps []func(context.Context) error,
 ) error {
 	cfg.LazyOpen = true                 // a pod can start while Redis is down
-	cfg.MaxHold = 0                     // a limit would end a long step, and start it again
+	cfg.MaxHold = 0                     // a limit would cancel a long step and restart it
 	cfg.RestartDelay = 30 * time.Second // one lease, so that a holder whose lock Redis lost stops first
 	client, err := redlatch.Open(ctx, cfg)
 	if err != nil {
@@ -151,7 +151,7 @@ func migrate(ctx context.Context, cfg config.Config, version func(context.Contex
 		}
 		for next := done; next < len(steps); next++ {
 			if err := ctx.Err(); err != nil {
-				return err // the lock may be lost, so begin no further step
+				return err // the lock may be lost, so start no more steps
 			}
 			if err := steps[next](ctx); err != nil {
 				return err
