@@ -11,7 +11,8 @@ import (
 
 // These values of Topology.flushSupport say whether the servers announce flushes. The client first
 // asks for announcements during Open, before any lock uses the connection, because a proxy may
-// close the connection at that request.
+// close the connection at that request. The client stops asking if the request fails during Open,
+// or later fails twice in a row on one master.
 const (
 	flushesUnknown     int32 = iota
 	flushesAnnounced         // a master has agreed, so the client asks on each new connection to a master

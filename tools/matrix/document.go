@@ -30,7 +30,7 @@ func (m *matrix) document() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Compatibility: supported Redisson versions\n\n"+
 		"<!-- make matrix writes this page; change tools/matrix instead. -->\n\n"+
-		"Go and a real Redisson share locks, semaphores, countdown latches and tickets. Each check tests\n"+
+		"In these checks, Go and Redisson share locks, semaphores, countdown latches and tickets. Each check tests\n"+
 		"[one behaviour](../tools/matrix/known.go), such as exclusion or waking, from Go to Java or the reverse.\n"+
 		"An older release has fewer checks if it lacks some features. Numbers in brackets refer to the\n"+
 		"[known differences](#known-differences). The results come from `make matrix` at commit %s.\n\n",

@@ -146,7 +146,7 @@ var differences = []*difference{
 		name:   "sharded",
 		what:   "Messages use PUBLISH, even if the server supports SPUBLISH.",
 		before: "3.22.0", topology: "cluster",
-		workaround: "Set `PlainAndSharded`, as the matrix does. If no Java service is newer, `ShardedSubscriptionOff` is enough.",
+		workaround: "Set `PlainAndSharded`, as the matrix does. If no Java service runs a newer release, `ShardedSubscriptionOff` is enough.",
 	},
 	{
 		name: "fair wait", untried: true, before: "3.46.0",
@@ -166,7 +166,7 @@ var differences = []*difference{
 	{
 		name: "dead readers", untried: true, before: "4.4.0",
 		what:       "A Java reader renews other readers' holds, even dead ones, and cuts longer leases to its `lockWatchdogTimeout`.",
-		workaround: "Keep Go's read leases within that timeout. Writers wait as long as that reader lives.",
+		workaround: "Keep Go's read leases within that timeout. Writers must wait as long as that reader is running.",
 	},
 	{
 		name: "latches", untried: true, from: "3.52.0", before: "4.3.0",
@@ -220,7 +220,7 @@ var differences = []*difference{
 	{
 		name: "several wake-ups", untried: true, from: "3.23.4", before: "3.51.0",
 		what:       "A thread that waits for n expiring permits retries only after n messages. If n is at most 16, Go sends them within 0.25 s.",
-		workaround: "For more, give permits a lease that Java can wait for, or upgrade Java.",
+		workaround: "If n is larger, give permits a lease short enough for Java to wait out, or upgrade Java.",
 	},
 	{
 		name: "fair deadlines", untried: true, before: "4.9.0",
