@@ -19,8 +19,8 @@ import (
 // run.
 const skipMarkNumber = 0
 
-const skipWarning = "a job skips the due time before its start, because another program may have done that run; " +
-	"use WithMaxDelay to catch up on such runs"
+const skipWarning = "skipping a run that was due before the job started, because another program " +
+	"may already have run it; use WithMaxDelay to catch up on such runs"
 
 // markLateStart marks a due time as skipped if its delay was over at the start. Otherwise a deploy
 // across a new job's first due time would lose that run. If the mark can't be set, only that run is

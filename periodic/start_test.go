@@ -10,8 +10,8 @@ import (
 	"github.com/redlatch/redlatch/periodic"
 )
 
-const skipWarning = `level=WARN msg="a job skips the due time before its start, because another program may have ` +
-	`done that run; use WithMaxDelay to catch up on such runs" lock=lock:job:report due=2000-01-01T`
+const skipWarning = `level=WARN msg="skipping a run that was due before the job started, because another program ` +
+	`may already have run it; use WithMaxDelay to catch up on such runs" lock=lock:job:report due=2000-01-01T`
 
 // defaultCase is fleetCase for a job without options, which is due at each full hour. The test
 // begins at 00:04:50.

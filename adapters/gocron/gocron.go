@@ -69,7 +69,8 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker creates a Locker. newLock returns the lock for a job name, so each job needs a unique
-// name; see gocron.WithName. Jobs with the same name share a lock and skip each other's runs.
+// name; see gocron.WithName. Jobs with the same name share a lock, so a run of one can cause a run
+// of another to be skipped.
 //
 // Use redlatch.WithMinHold with half the job's shortest interval, and pass the Locker to gocron's
 // WithDistributedJobLocker. The time spent in the WithLimitConcurrentJobs queue, the clock skew
@@ -78,13 +79,14 @@ var _ gocron.Locker = (*Locker)(nil)
 // leaves the queue, so give frequent jobs a scheduler without the limit.
 //
 // During the minimum hold, a manual rerun is skipped, even after a failed run, so retry inside the
-// job. A manual run or a run at startup also starts a minimum hold, which can skip the next
-// scheduled run. After a schedule change, the old minimum hold skips the new runs until it ends, or
-// until ForceUnlock or the CLI's unlock command frees the lock. Free the lock only while the job is
-// idle.
+// job. A manual run or a run at startup also starts a minimum hold, which can cause the next
+// scheduled run to be skipped. After a schedule change, new runs are skipped until the old minimum
+// hold ends, or until you free the lock with ForceUnlock or the CLI's unlock command. Free the lock
+// only while the job is idle.
 //
-// Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, a process that keeps losing falls
-// further behind with each wait, until it finds a later job's lock free again and repeats that job.
+// Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, a process that keeps finding
+// locks held falls further behind each time it waits. Eventually it reaches a job that another
+// process has already run and whose lock is free again, and runs that job a second time.
 func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.AcquireOption) *Locker {
 	return &Locker{newLock: newLock, options: opts}
 }

@@ -38,8 +38,9 @@ its actual age and its CODE. RENEWED is the number of renewals that top has seen
 and PER SEC is the number of releases per second.
 
 If there are more than 1000 locks, top shows those with the most waiters, plus
-some others. Without PATTERN or --json, it only counts job marks, as ls does. It
-reads as much of a large grouped lock as ls does.
+some others. Like ls, it counts job marks instead of listing them, unless you
+pass PATTERN or --json. Also like ls, it reads only about 30 values of a grouped
+lock.
 
 WAITING counts processes, not calls: one client, or one entry in the wait list,
 can represent many goroutines. Only "queued", for a fair lock, counts each waiter.
