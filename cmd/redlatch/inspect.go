@@ -27,7 +27,7 @@ mapping. With --map, NAME is a key in that map. For an expirable semaphore,
 inspect lists the held permits and explains how to free one.
 
 A connected Go holder is marked "Go" and shown with its host and process, or its
-OwnerLabel, which may be the clientName from the Java config file. After ten
+OwnerLabel, which may be the clientName from the Java config file. Within ten
 seconds, it also stores a record that survives a crash: how long it has held the
 lock, its host and process, and its code. Each text is truncated to 256 bytes.
 For a Java holder, inspect can only name the thread and the possible services.

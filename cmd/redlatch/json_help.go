@@ -13,7 +13,7 @@ ls prints one line for each lock:
   holders      owner, count, writer?, ticket?, note?, notConnected?, client? with
                label and address, and a record; truncated at about 100
   oldest?      the record of the oldest holder or permit: ageMs?, process?,
-               code?, leaderOrJob?. A Go holder stores one after ten seconds
+               code?, leaderOrJob?. A Go holder stores one within ten seconds
   partial?     only part of a large grouped lock was read, so owners and each
                count are lower bounds
   queued       how many waiters are in a fair lock's queue

@@ -33,9 +33,9 @@ func newTop(std cli.Stdio) *cobra.Command {
 		Long: `top shows the locks that are held or have waiters, and refreshes every second.
 
 HELD is how long the current holder has held the lock. A ">" means that it may
-have held the lock before top first saw it. After ten seconds, a Go holder stores
-its actual age and its CODE. RENEWED is the number of renewals that top has seen,
-and PER SEC is the number of releases per second.
+have held the lock before top first saw it. Within ten seconds, a Go holder
+stores its actual age and its CODE. RENEWED is the number of renewals that top
+has seen, and PER SEC is the number of releases per second.
 
 If there are more than 1000 locks, top shows those with the most waiters, plus
 some others. Like ls, it counts job marks instead of listing them, unless you

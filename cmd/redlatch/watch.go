@@ -45,7 +45,7 @@ so it can miss a hold that is shorter than that.
   permits       how many of its permits are held, if there are 100 or more
   waiting       how many clients are waiting for a semaphore or latch
   opened        a latch that had waiters opened
-  deleted       any other counter was deleted
+  deleted       any other counter is gone
   message       the waiters were woken
   failed        the server stopped responding
   answered      the server is responding again
