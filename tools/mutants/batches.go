@@ -10,6 +10,10 @@ var batchRules = []struct {
 		"case n > last && result.err == nil:", "case !OUT && n > last && result.err == nil:",
 	}, "test/turns", "TestWaitingMultiLockHoldsNothingBehindTheBusyMember"},
 	{rule{
+		"batch: a silent first master blocks no later member", "multilock/batch.go",
+		"if !opening || n == 0 ||", "if OUT || !opening || n == 0 ||",
+	}, "multilock", "TestFrozenFirstMemberDoesNotBlockTheLaterOnes"},
+	{rule{
 		"batch: it ends at a contended member", "multilock/batch.go",
 		"if !reenters && !lock.SeemsFree() {", "if !OUT && !reenters && !lock.SeemsFree() {",
 	}, "test/turns", "TestMultiLocksThatWaitLeaveALaterMemberToTryLock"},
