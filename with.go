@@ -9,10 +9,11 @@ import (
 )
 
 // With returns a lock that applies the given options to every call. Options passed to a call take
-// precedence: WithWait, WithMinHold and WithNote each override the same option, and either
-// WithLease or WithMaxHold overrides both. A wait limit applies only to Lock, so TryLock still
-// makes a single attempt. [TicketsOf] exposes the result's ticket methods, and the options also
-// apply to Resume. If an option is invalid, every acquisition returns an error.
+// precedence: WithWait, WithMinHold and WithNote each override the same option given to With.
+// Passing either WithLease or WithMaxHold to a call overrides both of these options. A wait limit
+// applies only to Lock, so TryLock still makes a single attempt. [TicketsOf] exposes the result's
+// ticket methods, and the options also apply to Resume. If an option is invalid, every acquisition
+// returns an error.
 func With(l Locker, opts ...AcquireOption) Locker {
 	defaults, err := acquire.Parse(opts, acquire.NoLimit)
 	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})

@@ -15,33 +15,34 @@ type LoadShedding int
 
 const (
 	// ShedAuto is the default. The client throttles new calls when replies consistently take longer
-	// than the mean of the calls' time limits, with each limit capped at 1.5 s. If a master spends
-	// over a third of its time in scripts, that threshold is halved, and short limits carry the
-	// most weight. The client also drops waiters that cannot finish their work before their
-	// deadline.
+	// than a threshold. The threshold is the mean of the calls' time limits, with each limit capped
+	// at 1.5 s. If a master spends over a third of its time running scripts, the threshold is
+	// halved, and the mean gives the most weight to short limits. The client also drops waiters
+	// that cannot finish their work before their deadline.
 	//
-	// In a sudden overload, throttling can take 10 s to begin, and over 30 s behind a rate-limiting
-	// proxy or without INFO. A fleet behind such a proxy keeps its holds, but completes little work
-	// if its deadlines are short.
+	// In a sudden overload, throttling can take 10 s to begin. It can take over 30 s behind a
+	// rate-limiting proxy, or if INFO is unavailable. Clients behind such a proxy keep their locks,
+	// but complete little work if their deadlines are short.
 	//
-	// Throttled calls wait in the client, so that Redis keeps working near its capacity. TryLock
-	// waits there for at most one Timeout, and new calls can overtake older ones. The client also
+	// Throttled calls wait in the client, so that Redis keeps working near its capacity. TryLock is
+	// throttled for at most one Timeout. New calls can overtake older ones. The client also
 	// throttles if goroutines wait over a second for a CPU, or if Redis is starved of CPU time.
 	//
 	// To protect held locks, the client sends no more calls than a slow server can answer in a
-	// sixth of LockWatchdogTimeout, capped at 3 s. With a short lease, this also throttles calls on
-	// a slow network or in a busy process. With a lease of 3 s, half of the calls or more can fail
-	// if round trips rise to 0.7 s, or to 0.4 s with a replica. In that case, use a longer lease.
-	// With any lease, a burst just after many slow replies can wait for one more round trip.
+	// sixth of LockWatchdogTimeout or in 3 s, whichever is shorter. With a short lease, this limit
+	// also throttles calls on a slow network or in a busy process. With a lease of 3 s, half of the
+	// calls or more can fail if round trips rise to 0.7 s, or to 0.4 s with a replica. In that
+	// case, use a longer lease. With any lease, a burst of calls just after many slow replies can
+	// be delayed by one more round trip.
 	ShedAuto LoadShedding = iota
 	// ShedWhenSlow is like ShedAuto, but the client treats every slow reply as overload. Use it
-	// with a proxy or a hosting plan that limits requests, which Redis does not report. With this
-	// value, a slow network, a busy process, another program's scripts or a few short deadlines can
-	// make calls fail even though the server is healthy.
+	// with a proxy or a hosting plan that limits requests, because Redis does not report such
+	// limits. With this value, a slow network, a busy process, another program's scripts or a few
+	// short deadlines can make calls fail even though the server is healthy.
 	ShedWhenSlow
-	// ShedNever never delays a call, drops a waiter, or reorders waiters because callers give up on
-	// a hot lock. Under overload, nearly all calls can then time out, and late renewals can lose
-	// holds.
+	// ShedNever never delays a call or drops a waiter. Nor does it reorder the waiters of a heavily
+	// contended lock when callers give up. Under overload, nearly all calls can then time out, and
+	// late renewals can cause holds to be lost.
 	ShedNever
 )
 

@@ -101,7 +101,7 @@ const (
 	// only replica lags but still responds, acquisitions fail for as long as it lags.
 	//
 	// A replica is considered gone when the master has not heard from it for 1 to 2 s. Without
-	// sentinels or a cluster, the pause that [Primary] describes can come first.
+	// sentinels or a cluster, acquisitions may first pause as described for [Primary].
 	//
 	// Each attempt waits for Config.SlavesSyncTimeout. A call that is allowed to wait keeps
 	// retrying for RetryAttempts × (Timeout + RetryDelay.Max), and then returns
@@ -119,12 +119,13 @@ const (
 
 // SyncedSlavesAtLeast requires acknowledgements from n replicas, where n is between 1 and 1000. If
 // fewer replicas are connected, every operation fails. Some replicas can never be promoted by the
-// sentinels or the cluster, such as a backup tool or a replica with priority 0. Their
-// acknowledgements count only after all other replicas have acknowledged. A tool that does not
+// sentinels or the cluster, such as a backup tool or a replica with priority 0. Acknowledgements
+// from such replicas count only after all other replicas have acknowledged. A tool that does not
 // announce a port never counts. Config.WithDefaults reports an n that is out of range.
 //
-// Renewals need the acknowledgements too, and so does the Unlock of a re-entered lock. Without
-// them, that Unlock still succeeds, and the owner's other holds keep their old ValidUntil.
+// Renewals need the acknowledgements too, and so does the Unlock of a re-entered lock. Such an
+// Unlock still succeeds without the acknowledgements, but the owner's other holds keep their old
+// ValidUntil.
 func SyncedSlavesAtLeast(n int) SyncedSlaves {
 	if n < 1 {
 		return invalidSyncedSlaves

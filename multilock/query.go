@@ -19,8 +19,8 @@ var _ ownerChecker = (*Lock)(nil)
 // redlatch.WithOwner, o stands for the owner with the same number in each member's client. The
 // members are queried concurrently. ctx limits the queries and their retries.
 //
-// IsHeldBy returns false and the members' errors if so many queries fail that the rest cannot
-// decide the result. A member without an IsHeldBy method counts as a failed query.
+// IsHeldBy returns false and the members' errors if too many queries fail to determine the result.
+// A member without an IsHeldBy method counts as a failed query.
 func (l *Lock) IsHeldBy(ctx context.Context, o redlatch.Owner) (bool, error) {
 	const op = "is held by"
 	l.prepare()

@@ -69,20 +69,20 @@ type Locker struct {
 var _ gocron.Locker = (*Locker)(nil)
 
 // NewLocker creates a Locker. newLock returns the lock for a job name, so each job needs a unique
-// name; see gocron.WithName. Jobs with the same name share a lock, so a run of one can cause a run
-// of another to be skipped.
+// name; see gocron.WithName. Jobs with the same name share a lock, so running one job can cause
+// another to be skipped.
 //
 // Use redlatch.WithMinHold with half the job's shortest interval, and pass the Locker to gocron's
 // WithDistributedJobLocker. The time spent in the WithLimitConcurrentJobs queue, the clock skew
 // between hosts and [Locker.RetryFor] must add up to less than that minimum hold. Otherwise a late
 // process repeats the run. With a concurrency limit, gocron requests the lock only when a job
-// leaves the queue, so give frequent jobs a scheduler without the limit.
+// leaves the queue, so run frequent jobs on a scheduler that has no such limit.
 //
-// During the minimum hold, a manual rerun is skipped, even after a failed run, so retry inside the
-// job. A manual run or a run at startup also starts a minimum hold, which can cause the next
-// scheduled run to be skipped. After a schedule change, new runs are skipped until the old minimum
-// hold ends, or until you free the lock with ForceUnlock or the CLI's unlock command. Free the lock
-// only while the job is idle.
+// During the minimum hold, a manual rerun is skipped even if the previous run failed, so handle
+// retries inside the job. A manual run or a run at startup also starts a minimum hold, which can
+// cause the next scheduled run to be skipped. After a schedule change, new runs are skipped until
+// the old minimum hold ends, or until you free the lock with ForceUnlock or the CLI's unlock
+// command. Free the lock only while the job is idle.
 //
 // Avoid redlatch.WithWait. With gocron's WithLimitConcurrentJobs, a process that keeps finding
 // locks held falls further behind each time it waits. Eventually it reaches a job that another
@@ -92,10 +92,10 @@ func NewLocker(newLock func(job string) redlatch.Locker, opts ...redlatch.Acquir
 }
 
 // RetryFor returns a Locker that keeps retrying for d while the servers are failing, so that a
-// short outage does not cause a missed run. It never waits for a lock that another process holds. A
-// d of 10 s outlasts the default failover pause after a replica stops. Keep d below the minimum
-// hold, as described in [NewLocker]. If d is 0 or less, the Locker makes a single attempt. Any
-// other d below 1 ms makes Lock return an error.
+// short outage does not cause a missed run. It never waits for a lock that another process holds.
+// With the default settings, 10 s is enough to outlast the failover pause that occurs when a
+// replica stops. Keep d below the minimum hold, as described in [NewLocker]. If d is 0 or less, the
+// Locker makes a single attempt. Any other d below 1 ms makes Lock return an error.
 func (l *Locker) RetryFor(d time.Duration) *Locker {
 	retrying := *l
 	retrying.retryFor = d
@@ -157,8 +157,8 @@ type Elector struct {
 var _ gocron.Elector = (*Elector)(nil)
 
 // NewElector starts waiting for the lock, and makes this process the leader while it holds the
-// lock. The Elector stops when ctx is done, when Close is called, when the client is closed, or if
-// the lock or an option can never work. It retries after all other errors.
+// lock. The Elector stops when ctx is done, when Close is called, when the client is closed, or
+// when the lock or an option causes a permanent error. It retries after all other errors.
 //
 // Do not pass a context that is cancelled by a signal: the next leader would start while jobs are
 // still running here. Call Close after the scheduler's Shutdown, which waits for jobs up to

@@ -60,9 +60,9 @@ func New(t sqlgate.Table) (*Gate, error) {
 
 var errNilTx = fmt.Errorf("pgxgate: %w: the pgx.Tx is nil", sqlgate.ErrNoTransaction)
 
-// Admit checks the token against the row, sets the row's fence to it, and keeps the row locked
-// until the transaction ends. If tx is nil, Admit returns sqlgate.ErrNoTransaction. Other errors
-// are the same as for [sqlgate.Gate.Update]. ctx controls the statements.
+// Admit checks the token against the row, stores the token as the row's fence, and keeps the row
+// locked until the transaction ends. If tx is nil, Admit returns sqlgate.ErrNoTransaction. Other
+// errors are the same as for [sqlgate.Gate.Update]. ctx controls the statements.
 func (g *Gate) Admit(ctx context.Context, tx pgx.Tx, key any, token int64) error {
 	if tx == nil {
 		return errNilTx

@@ -29,16 +29,17 @@ import (
 )
 
 // New returns a sync.Locker. Its Lock method waits for the lock until ctx is done, even through an
-// outage, and ignores any wait limit set on the lock or its client. If ctx is done or waiting
-// cannot help, Lock panics with the error, because a sync.Locker has no other way to report it.
+// outage, and ignores any wait limit set on the lock or its client. If ctx is done or a permanent
+// error occurs, Lock panics with the error, because a sync.Locker has no other way to report it.
 //
 // From then on, every Lock panics with this error, and Unlock does nothing. The panic therefore
-// also propagates out of sync.Cond's Wait, which calls Lock when its caller has already deferred an
-// Unlock. Unless a Lock has failed, Unlock panics if the sync.Locker is not locked.
+// also propagates out of sync.Cond's Wait, which calls Lock internally, and the caller's deferred
+// Unlock is then harmless. Unless a Lock has failed, Unlock panics if the sync.Locker is not
+// locked.
 //
-// Unlock releases the lock, but cannot report that it was lost. After a loss, goroutines that share
-// the sync.Locker still exclude each other, but not other processes. If you can, use redlatch.Run,
-// which does not have these limits.
+// Unlock releases the lock, but cannot report that the lock was lost. After a loss, goroutines that
+// share the sync.Locker still exclude each other, but they no longer exclude other processes. If
+// you can, use redlatch.Run, which does not have these limits.
 func New(ctx context.Context, lock redlatch.Locker) sync.Locker {
 	return &locker{ctx: ctx, lock: lock, inside: make(chan struct{}, 1)}
 }

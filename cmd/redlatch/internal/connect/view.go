@@ -26,7 +26,7 @@ type View struct {
 func (v *View) Register(cmd *cobra.Command, jsonUsage string) {
 	v.Flags.Register(cmd, ServerUsage)
 	cmd.Flags().BoolVar(&v.AsJSON, "json", false, jsonUsage)
-	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "prompt for the password that is masked as xxxxx in --redis, as in the commands that redlatch suggests")
+	cmd.Flags().BoolVar(&v.askpass, "askpass", false, "prompt for the password to use in place of xxxxx in --redis; commands that redlatch suggests mask passwords this way")
 }
 
 // Open connects to the servers that the flags or the environment name.

@@ -48,7 +48,7 @@ func checkReplicas(v serverInfo) (Finding, bool) {
 		}, true
 	}
 	const advice = "By default, acquisitions wait for a while and then continue without this replica, so a failover to it can lose locks. " +
-		"With SyncedSlavesAtLeast, and in Java, they can fail. Check the replica and the network."
+		"Acquisitions can fail in Java clients, and in Go clients that use SyncedSlavesAtLeast. Check the replica and the network."
 	for _, r := range replicas {
 		switch {
 		case !r.Online:
