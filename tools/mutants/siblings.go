@@ -10,7 +10,7 @@ var siblingRules = []struct {
 }{
 	{rule: rule{
 		"siblings: a re-entry waits for another goroutine's", "internal/reentry/queue.go",
-		"if len(q.open) > 0 &&", "if !OUT && len(q.open) > 0 &&",
+		"if !q.admits(e) {", "if !OUT && !q.admits(e) {",
 	}, guard: "TestSiblingsLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a goroutine never waits for itself", "internal/reentry/call.go",
