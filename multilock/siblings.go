@@ -17,9 +17,12 @@ import (
 // have the context of the same hold. See reentry.Group.
 
 // firstEntryBudget is how long a call initially keeps its siblings out while it takes a member that
-// it does not re-enter. The budget doubles whenever the call has to wait for a sibling, up to
-// redissonMemberWait, so that a call to a distant server gets through too.
+// it does not re-enter. The budget doubles whenever the call has to wait for a sibling. It must be
+// able to outgrow any member's wait, or the call could lose its entry in every round.
 const firstEntryBudget = 20 * time.Millisecond
+
+// maxDoublings keeps the budget, which is then almost six hours, from overflowing.
+const maxDoublings = 20
 
 // siblings is the part of an acquisition that excludes its siblings.
 type siblings struct {
@@ -131,7 +134,7 @@ func (a *acquisition) awaitSiblings() error {
 
 // admitSiblingsSoon is called before a member's call that may wait. Call stop after that call.
 func (a *acquisition) admitSiblingsSoon() (stop func() bool) {
-	return a.siblings.group.LeaveAfter(min(firstEntryBudget<<min(a.siblings.doublings, 10), redissonMemberWait))
+	return a.siblings.group.LeaveAfter(firstEntryBudget << min(a.siblings.doublings, maxDoublings))
 }
 
 // findReentries returns the locks that the call shares with its siblings. If the call reuses the

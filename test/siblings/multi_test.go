@@ -175,6 +175,29 @@ func TestSiblingsWithSlowNewMembersAllGetThrough(t *testing.T) {
 	})
 }
 
+// The new member takes seconds in each round, and other siblings keep the held lock busy.
+func TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings(t *testing.T) {
+	inWorld(t, func(w world) {
+		held := w.lock("held")
+		busy := fairlock.New(open(w.T, config.Single(w.server.URL())), "busy")
+		require.NoError(w, under(held, func(ctx context.Context) error {
+			crowding, stop := context.WithCancel(ctx)
+			crowd := func(lock redlatch.Locker, d time.Duration) work {
+				return times(3, func(context.Context) error {
+					for crowding.Err() == nil {
+						_ = redlatch.Run(crowding, lock, after(d, nothing))
+					}
+					return nil
+				})
+			}
+			return together(crowd(busy, time.Second), crowd(held, 200*ms), after(ms, func(ctx context.Context) error {
+				defer stop()
+				return redlatch.Run(ctx, multilock.New(held, fairlock.New(w.client, "busy")), nothing)
+			}))(ctx)
+		}))
+	})
+}
+
 // The outer hold takes its missing member later. The re-entry does so too, unless it has a lease.
 func TestRedLockKeepsSiblingsFromAMemberThatItTakesLater(t *testing.T) {
 	for holds, opts := range map[int][]redlatch.AcquireOption{1: {redlatch.WithLease(time.Minute)}, 2: nil} {

@@ -53,6 +53,10 @@ var siblingRules = []struct {
 		"siblings: a waiting multi-lock lets siblings in", "internal/reentry/group.go",
 		"if g.enters == enters &&", "if !OUT && g.enters == enters &&",
 	}, guard: "TestMultiLockLetsSiblingsInWhileItWaitsForANewMember"},
+	{rule: rule{
+		"siblings: a multi-lock outlasts a busy member", "multilock/siblings.go",
+		"a.siblings.doublings++", "if !OUT || a.siblings.doublings < 6 {\na.siblings.doublings++\n}",
+	}, guard: "TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings"},
 	{rule{
 		"siblings: a group opens again before the work", "internal/reentry/group.go",
 		"if g.enters > 0 {", "if !OUT && g.enters > 0 {",
