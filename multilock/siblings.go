@@ -38,7 +38,9 @@ type reentries struct {
 	// likely has the held locks with the name of a user's Locker. Such a member reveals its locks only
 	// when it takes them, and another member may have been re-entered by then.
 	likely []reentry.Lock
-	hidden bool // some member is a user's Locker
+	// more is true if the call may find further re-entries while it takes its members. A user's Locker
+	// can reveal one, and a sibling's request in flight can revive an owner whose holds have ended.
+	more bool
 }
 
 // acquireHold is one pass of the call. It takes the members, after waiting for any siblings.
@@ -54,7 +56,7 @@ func (a *acquisition) acquireHold(pass int) (*hold, error) {
 		return a.enterAndCombine(pass, a.findReentries())
 	}
 	planned := a.findReentries()
-	if len(planned.certain) == 0 && !planned.hidden {
+	if len(planned.certain) == 0 && !planned.more {
 		a.siblings.group = nil
 		return a.combineMembers(pass)
 	}
@@ -140,7 +142,7 @@ func (a *acquisition) admitSiblingsSoon() (stop func() bool) {
 // findReentries returns the locks that the call shares with its siblings. If the call reuses the
 // owner of a hold, those include the members that this owner lacks, as it can in a RedLock.
 func (a *acquisition) findReentries() (r reentries) {
-	var names []string
+	var names, unheldKeys []string
 	var lacking []reentry.Lock
 	for _, m := range appendLocks(nil, a.lock) {
 		lock := ref.LockOf(m)
@@ -157,6 +159,8 @@ func (a *acquisition) findReentries() (r reentries) {
 			r.certain = append(r.certain, lock.ReentryBy(owner))
 		case a.reusesOwner:
 			lacking = append(lacking, lock.ReentryBy(owner))
+		default:
+			unheldKeys = append(unheldKeys, lock.Key)
 		}
 	}
 	// A nested multi-lock that holds nothing only reuses the default owner of the outer one.
@@ -164,14 +168,28 @@ func (a *acquisition) findReentries() (r reentries) {
 		r.certain = append(r.certain, lacking...)
 	}
 	if len(names) > 0 {
-		r.likely, r.hidden = heldLocksNamed(a.parent, names)
+		r.likely, r.more = heldLocksNamed(a.parent, names)
 	}
+	r.more = r.more || comesFromHoldOf(a.parent, unheldKeys)
 	return r
 }
 
+// comesFromHoldOf reports whether ctx descends from a hold, live or ended, of one of the keys.
+func comesFromHoldOf(ctx context.Context, keys []string) bool {
+	slices.Sort(keys)
+	for held := range ownership.HeldLocks(ctx) {
+		if lock, isLock := held.(*engine.Lock); isLock {
+			if _, found := slices.BinarySearch(keys, lock.Key); found {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // heldLocksNamed returns the locks with one of the names that a call with ctx would re-enter.
-// holdsAny is true if there is such a lock with any name.
-func heldLocksNamed(ctx context.Context, names []string) (locks []reentry.Lock, holdsAny bool) {
+// mayReenter is true if there is such a lock with any name, or if a sibling could revive one.
+func heldLocksNamed(ctx context.Context, names []string) (locks []reentry.Lock, mayReenter bool) {
 	slices.Sort(names)
 	for held := range ownership.HeldLocks(ctx) {
 		lock, _ := held.(*engine.Lock)
@@ -179,13 +197,13 @@ func heldLocksNamed(ctx context.Context, names []string) (locks []reentry.Lock, 
 			continue
 		}
 		owner, given, _ := ownership.Of(ctx, lock)
-		if !given || ownership.SourceOf(ctx, owner) == ownership.Named {
+		if given && ownership.SourceOf(ctx, owner) == ownership.Named {
 			continue
 		}
-		holdsAny = true
-		if _, found := slices.BinarySearch(names, lock.Name); found && lock.ExcludesSiblings() {
+		mayReenter = true
+		if _, found := slices.BinarySearch(names, lock.Name); given && found && lock.ExcludesSiblings() {
 			locks = append(locks, lock.ReentryBy(owner))
 		}
 	}
-	return locks, holdsAny
+	return locks, mayReenter
 }

@@ -198,6 +198,36 @@ func TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings(t *testing.T) {
 	})
 }
 
+// The outer hold ends during a sibling's re-entry. The multi-lock starts before that re-entry has
+// revived the owner, and reaches the shared member afterwards.
+func TestMultiLockWaitsForASiblingThatRevivesTheOwner(t *testing.T) {
+	for name, wrap := range map[string]func(redlatch.Locker) redlatch.Locker{
+		"built-in": func(l redlatch.Locker) redlatch.Locker { return l },
+		"wrapped":  func(l redlatch.Locker) redlatch.Locker { return usersLocker{l} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w world) {
+				var inside atomic.Int64
+				alone := func(context.Context) error {
+					defer inside.Add(-1)
+					assert.EqualValues(w, 1, inside.Add(1))
+					time.Sleep(time.Second)
+					return nil
+				}
+				lock, first := w.lock("b"), fairlock.New(w.client, "a")
+				stranger, outer := fixture.Take(w, first), fixture.Take(w, lock)
+				w.relay.Delay(10*ms, 10*ms)
+				require.NoError(w, together(
+					locked(lock, alone),
+					after(ms, func(context.Context) error { return outer.Unlock(bg) }),
+					after(2*ms, locked(multilock.New(first, wrap(lock)), alone)),
+					after(100*ms, func(context.Context) error { return stranger.Unlock(bg) }),
+				)(context.WithoutCancel(outer.Context())))
+			})
+		})
+	}
+}
+
 // The outer hold takes its missing member later. The re-entry does so too, unless it has a lease.
 func TestRedLockKeepsSiblingsFromAMemberThatItTakesLater(t *testing.T) {
 	for holds, opts := range map[int][]redlatch.AcquireOption{1: {redlatch.WithLease(time.Minute)}, 2: nil} {

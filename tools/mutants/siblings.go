@@ -57,6 +57,10 @@ var siblingRules = []struct {
 		"siblings: a multi-lock outlasts a busy member", "multilock/siblings.go",
 		"a.siblings.doublings++", "if !OUT || a.siblings.doublings < 6 {\na.siblings.doublings++\n}",
 	}, guard: "TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings"},
+	{rule: rule{
+		"siblings: a multi-lock expects a revived owner", "multilock/siblings.go",
+		"r.more || comesFromHoldOf(", "r.more || !OUT && comesFromHoldOf(",
+	}, guard: "TestMultiLockWaitsForASiblingThatRevivesTheOwner"},
 	{rule{
 		"siblings: a group opens again before the work", "internal/reentry/group.go",
 		"if g.enters > 0 {", "if !OUT && g.enters > 0 {",
