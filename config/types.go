@@ -109,8 +109,8 @@ const (
 	// during a failover, for up to Timeout.
 	SyncedSlavesAny SyncedSlaves = 0
 	// SyncedSlavesOff sends no WAIT, so an acquisition takes one round trip. A failover can
-	// silently lose the lock. Redisson's checkLockSyncedSlaves: false still waits, but ignores the
-	// result.
+	// silently lose the lock. By contrast, Redisson with checkLockSyncedSlaves set to false still
+	// waits, but ignores the result.
 	SyncedSlavesOff SyncedSlaves = -1
 
 	maxSyncedSlaves     = 1000

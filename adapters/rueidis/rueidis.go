@@ -35,7 +35,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// Config returns the settings for the servers of a client that was created with the given options.
+// Config returns a configuration for the same servers as a rueidis client with the given options.
 // It copies the addresses, TLS, user, password, AuthCredentialsFn, AlwaysRESP2 and the database.
 // All other settings use Redlatch's defaults. Options that change the destination or source of
 // connections are rejected: DialFn, DialCtxFn, a Dialer's Resolver or LocalAddr, and
