@@ -41,8 +41,9 @@ const (
 	// short deadlines can make calls fail even though the server is healthy.
 	ShedWhenSlow
 	// ShedNever never delays a call or drops a waiter. Nor does it reorder the waiters of a heavily
-	// contended lock when callers give up. Under overload, nearly all calls can then time out, and
-	// late renewals can cause holds to be lost.
+	// contended lock because many calls are cancelled. The client still reorders waiters if they
+	// keep giving up before Redis replies. With ShedNever, nearly all calls can time out under
+	// overload, and late renewals can cause holds to be lost.
 	ShedNever
 )
 

@@ -32,9 +32,9 @@ import (
 // outage, and ignores any wait limit set on the lock or its client. If ctx is done or a permanent
 // error occurs, Lock panics with the error, because a sync.Locker has no other way to report it.
 //
-// From then on, every Lock panics with this error, and Unlock does nothing. The panic therefore
-// also propagates out of sync.Cond's Wait, which calls Lock internally, and the caller's deferred
-// Unlock is then harmless. Unless a Lock has failed, Unlock panics if the sync.Locker is not
+// From then on, every Lock panics with this error, and Unlock does nothing. If Lock panics inside
+// sync.Cond's Wait, the Unlock that Wait's caller has deferred is therefore harmless, and the
+// original panic propagates. Unless a Lock has failed, Unlock panics if the sync.Locker is not
 // locked.
 //
 // Unlock releases the lock, but cannot report that the lock was lost. After a loss, goroutines that
