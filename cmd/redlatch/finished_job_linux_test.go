@@ -62,6 +62,7 @@ func TestFinishedJobDoesNotLookLikeACrash(t *testing.T) {
 			view := inspectWhenGone(t, server, lock)
 			require.Contains(t, view, "1 hold, left to expire\n")
 			require.Contains(t, view, "* "+waitsOut+" Either a job finished, and freeing the lock may let the job run again,")
+			require.Equal(t, 1, strings.Count(view, "let the job run again"), view)
 			for _, line := range []string{"inspect " + lock, "ls", "top --for 1ms", "watch --for 1ms " + lock, "doctor --no-trial"} {
 				_, stdout, _ := here(t, on(server, line)...)
 				require.NotEmpty(t, stdout, line)

@@ -17,7 +17,7 @@ ls prints one line for each lock:
   partial?     only part of a large grouped lock was read, so owners and each
                count are lower bounds
   queued       how many waiters are in a fair lock's queue
-  listening    how many other clients are waiting
+  listening    how many clients are waiting outside a fair lock's queue
   line?        the wait list, next waiter first: clientId?, client?, kind?,
                permits?, waitedMs. Clients that do not use the wait list share
                one entry. It has no clientId, its waitedMs is a lower bound, and

@@ -79,7 +79,14 @@ func (s *Session) masterIsGoneLocked() bool {
 
 // abandoned returns the error of an incomplete drain, which wraps cause and states the counts.
 func (c Counts) abandoned(cause error) error {
-	return fmt.Errorf("closed with %d holds and %d requests in doubt remaining; they will expire on their own unless Run has released them: %w", c.Holds, c.InDoubt, cause)
+	count := func(n int, noun string) string {
+		if n != 1 {
+			noun += "s"
+		}
+		return strconv.Itoa(n) + " " + noun
+	}
+	return fmt.Errorf("closed with %s and %s in doubt remaining; they will expire on their own unless Run has released them: %w",
+		count(c.Holds, "hold"), count(c.InDoubt, "request"), cause)
 }
 
 // withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come

@@ -163,7 +163,7 @@ func TestShutdownInVainSaysWhatIsLeft(t *testing.T) {
 		err := r.Client.Shutdown(ctx)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.ErrorIs(t, err, fixture.ErrCallerLeft)
-		require.ErrorContains(t, err, "1 requests in doubt")
+		require.ErrorContains(t, err, "1 request in doubt")
 		require.Len(t, r.LockEntries(), 1)
 	})
 }
