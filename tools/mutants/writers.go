@@ -15,7 +15,7 @@ var writerRules = []struct {
 	}, "test/turns", "TestLoneWritingClientKeepsAReaderOutForATenthOfTheWindow"},
 	{rule{
 		"writers: turns shrink as more clients wait", "internal/engine/acquire_turn.go",
-		"o.waitedForTurn+lasted < window", "(OUT || o.waitedForTurn+lasted < window)",
+		"o.waitedForTurn+lasted < window*3/2", "(OUT || o.waitedForTurn+lasted < window*3/2)",
 	}, "test/turns", "TestShortReadsSucceedBesideManyWritingClients"},
 	{rule{
 		"writers: no hand-off while Java waits", "internal/engine/acquire_turn.go",
