@@ -159,7 +159,7 @@ func TestAFaultyTopologyIsReportedByValidation(t *testing.T) {
 }
 
 func TestErrorForAListOfAddressesSaysToSplitIt(t *testing.T) {
-	const split = "split it at the commas, and "
+	const split = "split it at the commas and "
 	for _, list := range []string{
 		"redis://a:1,redis://b:2", "a:1,b:2", "redis://a:1, b:2,", "rediss://a,rediss://b", "[::1]:1,[::1]:2",
 		"redis://u:hunter2@a:1/0,redis://u:hunter2@b:2/0",
