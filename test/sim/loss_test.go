@@ -1,10 +1,14 @@
 package sim_test
 
 import (
+	"bytes"
 	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/memredis"
 )
 
@@ -45,6 +49,31 @@ func (s *simulation) excuseLoss(h *host) {
 		}
 	}
 	s.excusePermits(h, nil)
+	s.lastLoss = time.Now()
+	for _, key := range h.server.Keys() {
+		if strings.HasPrefix(key, config.UnlockLatchPrefix) {
+			s.lostTombstones = append(s.lostTombstones, key)
+		}
+	}
+}
+
+// noteUnblocked records the lost tombstones that would have blocked an arriving request.
+func (w *world) noteUnblocked(sent time.Time, request []byte) {
+	if !sent.Before(w.lastLoss) {
+		return
+	}
+	for _, key := range w.lostTombstones {
+		if bytes.Contains(request, []byte(key)) {
+			w.unblocked = append(w.unblocked, key)
+		}
+	}
+}
+
+// wasUnblocked reports whether a late request for the lock ran because its tombstone was lost. Such
+// a lock stays for its lease, as "Late requests" in docs/guarantees.md says.
+func (w *world) wasUnblocked(lock string) bool {
+	prefix := config.Prefixed(config.UnlockLatchPrefix, lock) + ":"
+	return slices.ContainsFunc(w.unblocked, func(key string) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // locksAreLost: a master is flushed, or restarts without its data, while a running client keeps

@@ -304,6 +304,7 @@ func (w *world) send(c *conn, b []byte) {
 	w.arrive(c, &c.toServer, func() {
 		w.requestSent = sent
 		w.trace(c.request, b)
+		w.noteUnblocked(sent, b)
 		if err := c.session.Feed(b); err != nil {
 			w.fail("%v: %q", err, b)
 		}

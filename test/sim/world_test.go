@@ -28,6 +28,10 @@ type world struct {
 	faults []string
 	// requestSent is when a client has sent the request that has arrived last.
 	requestSent time.Time
+	// lostTombstones were deleted with a server's data, most recently at lastLoss. unblocked are
+	// those whose request was still on its way, and has arrived since.
+	lostTombstones, unblocked []string
+	lastLoss                  time.Time
 	// peaceful: nothing goes wrong, and no message is late.
 	peaceful bool
 	// planned: no message is late, and all that happens is an operator's work on healthy servers.
