@@ -164,7 +164,7 @@ func TestInspectNamesAnotherProtocol(t *testing.T) {
 		require.Regexp(t, "format of "+library+".* another protocol", stdout)
 		code, _, stderr := here(t, "run", "--redis", server.URL(), key, "--", "true")
 		require.Equal(t, cli.ExitUnavailable, code)
-		require.Regexp(t, library+".* another protocol", stderr)
+		require.Regexp(t, library+".* a different protocol", stderr)
 		server.Do(t, "ACL", "SETUSER", "default", "-getrange")
 	}
 }
