@@ -72,14 +72,14 @@ func TestConfirmation_ShowsThatALongLeaseWasDeleted(t *testing.T) {
 	})
 }
 
-// The hold's last renewal comes at 13 s. The round at 20 s must not count on the one at 23 s.
+// The hold's last renewal comes at 43 s. The round at 50 s must not count on the one at 53 s.
 func TestConfirmation_TakesOverFromTheLastRenewalOfAMaxHold(t *testing.T) {
 	eachHolder(t, func(t *testing.T, newLock fixture.MakeLock) {
 		r := withDefaults(t)
 		r.Release(r.Take(newLock(r.Client, "first"))) // starts the rounds of permits
 		time.Sleep(3 * time.Second)
-		hold := r.Take(newLock(r.Client, "report"), redlatch.WithMaxHold(19*time.Second))
-		time.Sleep(11 * time.Second)
+		hold := r.Take(newLock(r.Client, "report"), redlatch.WithMaxHold(49*time.Second))
+		time.Sleep(41 * time.Second)
 		deleteEachKey(r)
 		time.Sleep(confirmNotice)
 		require.ErrorIs(t, hold.Err(), redlatch.ErrLost)
