@@ -30,6 +30,7 @@ type services struct {
 
 func withServices(t *testing.T, title string, test func(s *services)) {
 	t.Run(title, func(t *testing.T) {
+		t.Parallel()
 		fixture.Virtual(t, func(t *testing.T) {
 			s := &services{T: t, server: redistest.Start(t)}
 			s.relay = redistest.NewRelay(t, s.server)

@@ -41,7 +41,7 @@ so it can miss a hold that is shorter than that.
   owners        how many owners hold the lock, if there are too many to list
   queue         how many waiters are in the queue, if there are 100 or more
   value         a semaphore's free permits, or a latch's count
-  total         an expirable semaphore's total permits
+  total         an expirable semaphore's total capacity
   permits       how many of its permits are held, if there are 100 or more
   waiting       how many clients are waiting for a semaphore or latch
   opened        a latch that had waiters opened

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -34,9 +35,9 @@ func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 		assert.False(t, reqerr.FromServer(err), name)
 		assert.False(t, reqerr.Unanswered(err), name)
 		assert.False(t, reqerr.RanNothing(err), name)
-		assert.NotErrorIs(t, err, fault.ErrUnavailable, name)
+		require.NotErrorIs(t, err, fault.ErrUnavailable, name)
 		var found *fs.PathError
-		assert.ErrorAs(t, err, &found, name)
+		require.ErrorAs(t, err, &found, name)
 		assert.Same(t, own, found, name)
 	}
 }

@@ -59,14 +59,14 @@ func TestSiblingsOfWritersThatHandOff(t *testing.T) {
 					if err != nil {
 						return err
 					}
-					n := time.Duration(jobs.Add(1))
+					n := jobs.Add(1)
 					siblings := fixture.Go(w, func() error {
 						return together(
-							after(n%3*10*ms, times(3, locked(rw.Write(), write, opts...))),
-							after(n%4*25*ms, locked(rw.Read(), read)),
+							after(time.Duration(n%3)*10*ms, times(3, locked(rw.Write(), write, opts...))),
+							after(time.Duration(n%4)*25*ms, locked(rw.Read(), read)),
 						)(context.WithoutCancel(outer.Context()))
 					})
-					time.Sleep(n % 5 * 10 * ms)
+					time.Sleep(time.Duration(n%5) * 10 * ms)
 					return errors.Join(outer.Unlock(bg), siblings.Ends())
 				}
 				require.NoError(w, together(times(20, job), times(5, locked(far.Write(), write)), times(5, locked(far.Read(), read)))(bg))

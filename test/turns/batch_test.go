@@ -154,14 +154,15 @@ func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 			for i := range inGo + inJava {
 				callers.Go(func() {
 					p := &jvm{network: n, trip: usual}
-					for random := rand.New(rand.NewPCG(1, uint64(i))); time.Now().Before(end); {
+					for random := rand.New(rand.NewPCG(1, uint64(i))); time.Now().Before(end); { //nolint:gosec // i is small
 						drawn := random.Perm(20)
 						pair := []string{"n" + strconv.Itoa(drawn[0]), "n" + strconv.Itoa(drawn[1])}
 						if i < inGo {
-							assert.NoError(t, redlatch.Run(t.Context(), w(pods[i%clients], pair...), func(context.Context) error {
+							err := redlatch.Run(t.Context(), w(pods[i%clients], pair...), func(context.Context) error {
 								time.Sleep(ms)
 								return nil
-							}))
+							})
+							assert.NoError(t, err) //nolint:testifylint // this is not the test's goroutine
 							continue
 						}
 						release := p.acquireAll(slices.Max(pair), slices.Min(pair))
