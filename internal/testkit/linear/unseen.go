@@ -53,7 +53,10 @@ func (h *History) UnseenGrant(m Model, limit time.Duration) (call string, found 
 			}
 			back := grant
 			back.Input, back.Output = Call{Act: Release, Side: c.Side, Owner: unseen}, Answer{OK: r.held}
-			orders := append(telling(calls), grant, back)
+			// Without this, a release that found nothing could precede the grant, which would then last.
+			gone := back
+			gone.Output, gone.Call, gone.Return = Answer{}, back.Return+1, back.Return+1
+			orders := append(telling(calls), grant, back, gone)
 			if porcupine.CheckOperationsTimeout(m.checked, orders, limit) == porcupine.Ok {
 				return describe(c, op.Output.(Answer)), true
 			}

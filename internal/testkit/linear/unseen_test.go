@@ -88,5 +88,6 @@ func TestUnseenGrantExcusesNoLastingOrLateFault(t *testing.T) {
 	} {
 		assert.Empty(t, excuseFor(t, linear.Plain, moments), name)
 		assert.Empty(t, excuseFor(t, linear.Plain, moments, report{2, true, 18}, report{2, true, 3 * hour}), name)
+		assert.Empty(t, excuseFor(t, linear.Plain, moments, report{2, false, 18}), name)
 	}
 }
