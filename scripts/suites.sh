@@ -14,7 +14,7 @@ suite_of() {
   # Short leases or the product's own timeouts, on the real clock: other work would disturb them.
   test/soak/* | test/validity/* | cmd/redlatch/) echo alone ;;
   # These test the library's concurrency from outside, and are small enough for the race detector.
-  test/edges/* | test/faults/* | test/life/* | test/promotion/* | test/thirdparty/databases/*) echo race ;;
+  test/edges/* | test/faults/* | test/life/* | test/promotion/* | test/siblings/* | test/thirdparty/databases/*) echo race ;;
   # Long loads, whole programs, and code that users never run.
   test/* | */test/* | interop/* | bench/* | tools/*) echo system ;;
   # An example that is a module has large dependencies, which would be compiled a second time.
