@@ -19,7 +19,7 @@ changed_files() { git diff --name-only --no-renames "$1" -- && git ls-files --ot
 default_base() {
   local base
   base=$(git merge-base HEAD origin/main 2>/dev/null || git merge-base HEAD main 2>/dev/null || echo HEAD)
-  if [ -n "$(changed_files "$base")" ]; then echo "$base"; else echo HEAD^; fi
+  if [ -n "$(changed_files "$base")" ]; then echo "$base"; else git rev-parse -q --verify HEAD^ || echo HEAD; fi
 }
 
 # package_of FILE prints the package that has the file, embeds it or tests it.
@@ -55,6 +55,9 @@ check_module() {
   own=$(go list -find -tags "$TAGS" ./...) || return
   own=$(grep -Fx "$changed" <<<"$own" || true)
   if [ -n "$raced" ]; then raced=$(affected $raced) || return; fi
+  if [ -n "$plain" ]; then # all tests of a package can need a tag
+    plain=$(go list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' $plain) || return
+  fi
   if [ -n "$own" ]; then go vet -tags "$TAGS" $own || status=1; fi
   if [ -n "$raced" ]; then env $with_race go test $race "${flags[@]}" $raced || status=1; fi
   if [ -n "$plain" ]; then go test "${flags[@]}" $plain || status=1; fi

@@ -35,7 +35,7 @@ comma := ,
 
 # test/overload needs most of the time. The benchmarks and the tools have no part in any service.
 test-long: export REDLATCH_LONG = 1
-test-long: ## the suites of make test-all at their full size, and all with the race detector
+test-long: ## the suites of make test-all at their full size with the race detector, except bench and tools
 	@scripts/setup.sh
 	@scripts/lint.sh install
 	@status=0; \
