@@ -64,7 +64,8 @@ var nestings = map[string]func(t *testing.T, l *rwlock.Lock) (renewed *redlatch.
 	},
 	"ReaderUnderAWriterWrites": func(t *testing.T, l *rwlock.Lock) (*redlatch.Hold, func() (*redlatch.Hold, error)) {
 		read := fixture.TakeAs(t, fixture.Take(t, l.Write()).Context(), l.Read())
-		return read, func() (*redlatch.Hold, error) { return l.Write().TryLock(read.Context()) }
+		shared := redlatch.WithOwner(read.Context(), read.Owner()) // so that several goroutines get in at once
+		return read, func() (*redlatch.Hold, error) { return l.Write().TryLock(shared) }
 	},
 }
 
