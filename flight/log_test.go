@@ -24,7 +24,7 @@ func failsAfter(d time.Duration) func(context.Context) (int64, error) {
 
 func TestOneWarningTellsWhatNoCallerLearns(t *testing.T) {
 	t.Parallel()
-	const leaves, stays, timedOut = 500 * ms, time.Hour, `"the group's timeout of 1m0s is over: context deadline exceeded`
+	const leaves, stays, timedOut = 500 * ms, time.Hour, `"the group's timeout of 1m0s expired: context deadline exceeded`
 	hangs := func(context.Context) (int64, error) { time.Sleep(timeout + 5*time.Second); return 0, errBuild }
 	for name, c := range map[string]struct {
 		build    func(context.Context) (int64, error)

@@ -107,7 +107,7 @@ var closePromises = []promise{
 		err := s.awaitError(result)
 		s.ErrorIs(err, context.Canceled)
 		s.ErrorIs(err, fixture.ErrCallerLeft)
-		s.Regexp(`with [1-9]\d* holds`, err.Error()) // a hold of each member, where there are several
+		s.Regexp(`with [1-9]\d* holds? `, err.Error()) // a hold of each member, where there are several
 		s.IsLost(hold, redlatch.ErrClosed)
 		s.IsHeld(s.rival(there))
 	}},
