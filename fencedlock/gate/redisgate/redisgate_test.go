@@ -166,7 +166,7 @@ func TestInvalidCallsAreNotSent(t *testing.T) {
 	require.ErrorIs(t, g.Set(t.Context(), key, 0, "12", 0), gate.ErrNoToken)
 	require.ErrorIs(t, g.Del(t.Context(), key, -1), gate.ErrNoToken)
 	require.ErrorContains(t, g.Set(t.Context(), "", 34, "12", 0), "empty")
-	require.ErrorContains(t, g.HSet(t.Context(), key, 34, nil), "none")
+	require.ErrorContains(t, g.HSet(t.Context(), key, 34, nil), "no fields")
 	for _, ttl := range []time.Duration{-1, time.Microsecond, config.MaxLease + 1} {
 		require.ErrorContains(t, g.Set(t.Context(), key, 34, "12", ttl), "TTL")
 	}
