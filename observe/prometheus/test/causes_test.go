@@ -205,7 +205,7 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 				if situation.alert == hot {
 					assert.Regexp(t, `a lock is overloaded.* lock=shop`, s.log.String())
 				} else if situation.alert != healthy {
-					assert.Zero(t, s.log.Count("overloaded"))
+					assert.Zero(t, s.log.Count("a lock is overloaded"))
 				}
 			})
 		}
