@@ -101,7 +101,7 @@ func TestAUniversalClientIsTakenOver(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, cfg.Dialer)
 	require.Equal(t, 2, works(t, rdb).Database)
-	for rdb, want := range map[redis.UniversalClient]string{nil: "nil", (*redis.Client)(nil): "nil", new(redis.Ring): "*redis.Ring can't"} {
+	for rdb, want := range map[redis.UniversalClient]string{nil: "nil", (*redis.Client)(nil): "nil", new(redis.Ring): "cannot convert a *redis.Ring"} {
 		_, err := goredis.Config(rdb)
 		require.ErrorContains(t, err, want)
 	}
