@@ -139,6 +139,15 @@ func (a *acquisition) admitSiblingsSoon() (stop func() bool) {
 	return a.siblings.group.LeaveAfter(firstEntryBudget << min(a.siblings.doublings, maxDoublings))
 }
 
+// excludeSiblingsForTicket reopens the group if the member with index i has a ticket. A sibling
+// that refused the call later would make it release that member, which spends the ticket.
+func (a *acquisition) excludeSiblingsForTicket(i int) error {
+	if a.siblings.group == nil || !hasTicket(a.lock.members[i]) {
+		return nil
+	}
+	return a.siblings.group.Reopen()
+}
+
 // findReentries returns the locks that the call shares with its siblings. If the call reuses the
 // owner of a hold, those include the members that this owner lacks, as it can in a RedLock.
 func (a *acquisition) findReentries() (r reentries) {

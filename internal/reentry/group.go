@@ -143,15 +143,29 @@ func (g *Group) LeaveAfter(delay time.Duration) (stop func() bool) {
 	}).Stop
 }
 
-// Keep makes the group stay open until Close, for the work under the hold. The group may have left
-// its entries since it re-entered a member, so Keep can fail as TryEnter does.
+// Reopen opens the group again if it has left its entries since it re-entered a member, and cancels
+// any pending LeaveAfter. It can fail as TryEnter does.
+func (g *Group) Reopen() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.reopenLocked()
+}
+
+func (g *Group) reopenLocked() error {
+	if g.enters > 0 {
+		g.enters++
+		return g.openLocked()
+	}
+	return nil
+}
+
+// Keep makes the group stay open until Close, for the work under the hold. It can fail as Reopen
+// does.
 func (g *Group) Keep(hold *lifetime.Links) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.enters > 0 {
-		if err := g.openLocked(); err != nil {
-			return err
-		}
+	if err := g.reopenLocked(); err != nil {
+		return err
 	}
 	g.hold = hold
 	for _, e := range g.entries {
