@@ -17,19 +17,14 @@ import (
 // have the context of the same hold. See reentry.Group.
 
 // firstEntryBudget is how long a call initially keeps its siblings out while it takes a member that
-// it does not re-enter. The budget doubles whenever the call has to wait for a sibling. It must be
-// able to outgrow any member's wait, or the call could lose its entry in every round.
+// it does not re-enter. See reentry.Group.LeaveAfter.
 const firstEntryBudget = 20 * time.Millisecond
-
-// maxDoublings keeps the budget, which is then almost six hours, from overflowing.
-const maxDoublings = 20
 
 // siblings is the part of an acquisition that excludes its siblings.
 type siblings struct {
 	// group is nil if the call re-enters nothing. Nested multi-locks share that of the outermost.
-	group     *reentry.Group
-	call      *reentry.Call // set only in the outermost multi-lock
-	doublings int           // of firstEntryBudget
+	group *reentry.Group
+	call  *reentry.Call // set only in the outermost multi-lock
 }
 
 // reentries lists the locks at which a call must exclude its siblings.
@@ -130,13 +125,7 @@ func (a *acquisition) awaitSiblings() error {
 		a.contention.AddBlame(waited.Session(), wait.BehindHolder(waited.Took))
 	}
 	a.params.Waited += waited.Took
-	a.siblings.doublings++
 	return err
-}
-
-// admitSiblingsSoon is called before a member's call that may wait. Call stop after that call.
-func (a *acquisition) admitSiblingsSoon() (stop func() bool) {
-	return a.siblings.group.LeaveAfter(firstEntryBudget << min(a.siblings.doublings, maxDoublings))
 }
 
 // excludeSiblingsForTicket reopens the group if the member with index i has a ticket. A sibling

@@ -10,6 +10,9 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
+// maxDoublings keeps the delay of LeaveAfter from overflowing.
+const maxDoublings = 20
+
 // Group has the entries of a multi-lock's call, and later of its hold. Nested multi-locks and
 // members find the group in their context, and open no entries of their own.
 //
@@ -26,6 +29,7 @@ type Group struct {
 	entries []*Entry        // several only if a user's Locker has revealed further locks
 	hold    *lifetime.Links // nil until the multi-lock is held
 	enters  int             // how often a re-entry has asked for the group
+	awaits  int             // how often Await was called
 	refused bool
 	closed  bool
 }
@@ -114,6 +118,7 @@ func (g *Group) Refused() bool {
 // Await leaves the group's entries, and then opens the group as [Enter] does.
 func (g *Group) Await(ctx context.Context, limit time.Duration) (Wait, error) {
 	g.mu.Lock()
+	g.awaits++
 	g.leaveLocked()
 	locks := slices.Collect(maps.Keys(g.locks))
 	g.mu.Unlock()
@@ -130,11 +135,14 @@ func (g *Group) Await(ctx context.Context, limit time.Duration) (Wait, error) {
 // LeaveAfter is for a member's call that may wait for another owner. That owner may be a sibling
 // which waits for this group. So the group leaves its entries after the delay, unless the member
 // has turned out to be a re-entry, or stop was called.
+//
+// Each earlier Await doubles the delay. It must be able to outgrow any member's wait, or the call
+// could lose its entries in every round.
 func (g *Group) LeaveAfter(delay time.Duration) (stop func() bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	enters := g.enters
-	return time.AfterFunc(delay, func() {
+	return time.AfterFunc(delay<<min(g.awaits, maxDoublings), func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if g.enters == enters && g.hold == nil {

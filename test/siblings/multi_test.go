@@ -177,25 +177,32 @@ func TestSiblingsWithSlowNewMembersAllGetThrough(t *testing.T) {
 
 // The new member takes seconds in each round, and other siblings keep the held lock busy.
 func TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings(t *testing.T) {
-	inWorld(t, func(w world) {
-		held := w.lock("held")
-		busy := fairlock.New(open(w.T, config.Single(w.server.URL())), "busy")
-		require.NoError(w, under(held, func(ctx context.Context) error {
-			crowding, stop := context.WithCancel(ctx)
-			crowd := func(lock redlatch.Locker, d time.Duration) work {
-				return times(3, func(context.Context) error {
-					for crowding.Err() == nil {
-						_ = redlatch.Run(crowding, lock, after(d, nothing))
+	for name, wrap := range map[string]func(redlatch.Locker) redlatch.Locker{
+		"single": func(l redlatch.Locker) redlatch.Locker { return l },
+		"nested": func(l redlatch.Locker) redlatch.Locker { return multilock.NewRed(l) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w world) {
+				held := w.lock("held")
+				busy := fairlock.New(open(w.T, config.Single(w.server.URL())), "busy")
+				require.NoError(w, under(held, func(ctx context.Context) error {
+					crowding, stop := context.WithCancel(ctx)
+					crowd := func(lock redlatch.Locker, d time.Duration) work {
+						return times(3, func(context.Context) error {
+							for crowding.Err() == nil {
+								_ = redlatch.Run(crowding, lock, after(d, nothing))
+							}
+							return nil
+						})
 					}
-					return nil
-				})
-			}
-			return together(crowd(busy, time.Second), crowd(held, 200*ms), after(ms, func(ctx context.Context) error {
-				defer stop()
-				return redlatch.Run(ctx, multilock.New(held, fairlock.New(w.client, "busy")), nothing)
-			}))(ctx)
-		}))
-	})
+					return together(crowd(busy, time.Second), crowd(held, 200*ms), after(ms, func(ctx context.Context) error {
+						defer stop()
+						return redlatch.Run(ctx, multilock.New(held, wrap(fairlock.New(w.client, "busy"))), nothing)
+					}))(ctx)
+				}))
+			})
+		})
+	}
 }
 
 // The outer hold ends during a sibling's re-entry. The multi-lock starts before that re-entry has

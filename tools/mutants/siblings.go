@@ -54,8 +54,8 @@ var siblingRules = []struct {
 		"if g.enters == enters &&", "if !OUT && g.enters == enters &&",
 	}, guard: "TestMultiLockLetsSiblingsInWhileItWaitsForANewMember"},
 	{rule: rule{
-		"siblings: a multi-lock outlasts a busy member", "multilock/siblings.go",
-		"a.siblings.doublings++", "if !OUT || a.siblings.doublings < 6 {\na.siblings.doublings++\n}",
+		"siblings: a multi-lock outlasts a busy member", "internal/reentry/group.go",
+		"g.awaits++", "if !OUT || g.awaits < 6 {\ng.awaits++\n}",
 	}, guard: "TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings"},
 	{rule: rule{
 		"siblings: a multi-lock expects a revived owner", "multilock/siblings.go",
