@@ -161,3 +161,14 @@ func TestOnlyMembersAfterTheFirstPassThrottledCalls(t *testing.T) {
 		require.Equal(t, []bool{false, true, true}, continues)
 	})
 }
+
+func TestBusyMemberOfAnOpeningBatchPassesThrottledCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		fixture.Take(t, rlock.New(server.Client(), "b"))
+		continues, err := all(server.Client(), "a", "b").ContinuesAfterWait(t.Context(), time.Second)
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+		require.True(t, continues)
+	})
+}
