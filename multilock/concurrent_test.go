@@ -95,3 +95,22 @@ func TestLockersThatEmbedALockAreAskedOneByOne(t *testing.T) {
 		require.NoError(t, redlatch.Do(t.Context(), multilock.New(members...), func(context.Context) error { return nil }))
 	})
 }
+
+// The wait limit expires during the opening batch, so the call never waits for its first member.
+func TestErrorOfAWaitingCallDoesNotNameItsSingleAttempts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		server := redlatchtest.New(t)
+		lock := all(server.Client(), "a", "b").InTurn()
+		fixture.Release(t, fixture.Take(t, lock)) // loads the scripts
+		fixture.Take(t, rlock.New(server.Client(), "a"))
+		_, err := lock.TryLock(t.Context())
+		require.ErrorContains(t, err, `member 1: redlatch: try lock "a"`)
+
+		server.Delay(2 * time.Millisecond)
+		defer server.Delay(0)
+		_, err = lock.Lock(t.Context(), redlatch.WithWait(time.Millisecond))
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+		require.ErrorContains(t, err, `member 1: redlatch: lock "a"`)
+	})
+}
