@@ -34,7 +34,7 @@ func TestAKeyOfAMapIsNotTakenWithoutTheMapperOfTheFile(t *testing.T) {
 			code, _, stderr := here(t, strings.Fields(line)...)
 			require.Equal(t, want, code, "%s: %s", line, stderr)
 			require.Equal(t, want == cli.ExitUsage, strings.Contains(stderr, "--name-prefix"), "%s: %s", line, stderr)
-			require.NotContains(t, stderr, "or --unmapped-names", line)
+			require.NotRegexp(t, "or (use )?--unmapped-names", stderr, line)
 		}
 	}
 }
