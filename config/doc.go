@@ -35,8 +35,8 @@
 // off, use NoRetry, NoLinger, NoDNSMonitoring, NoHandOff or SyncedSlavesOff. Config.WithDefaults
 // checks all ranges. It reports all errors at once and never corrects a value. Some ranges are
 // narrower than Redisson's in order to catch unit mistakes, such as a timeout of 3ns instead of 3s.
-// For the same reason, lock options other than redlatch.WithWait reject durations between 0 and 1
-// ms.
+// For the same reason, lock options other than redlatch.WithWait reject durations between 0 and
+// 1 ms.
 //
 // # Sharing locks with Redisson
 //

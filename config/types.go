@@ -21,8 +21,8 @@ type Delay struct {
 
 // Next returns the pause before a retry. Retries are numbered from 0; a negative number counts as
 // 0. The pause is a random duration between 50% and 100% of Min·2^retry, or of Max if that is
-// smaller. With the default of 1 s to 2 s, the first pause is 0.5 to 1 s and all others are 1 to 2
-// s.
+// smaller. With the default of 1 s to 2 s, the first pause is 0.5 to 1 s and all others are
+// 1 to 2 s.
 func (d Delay) Next(retry int) time.Duration {
 	whole := d.Max
 	if retry = max(retry, 0); retry < 63 && d.Min <= d.Max>>retry {
