@@ -14,7 +14,6 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/luacall"
-	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/internal/topology"
 )
@@ -187,7 +186,7 @@ func TestWritesAreLostWithTheConnectionThatWasToTellOfThem(t *testing.T) {
 
 // A master without its replicas may be cut off from them. Then one of them becomes the master.
 func TestWritesAreWatchedWhileTheReplicasAreAway(t *testing.T) {
-	fixture.Virtual(t, func(t *testing.T) {
+	virtual(t, func(t *testing.T) {
 		r := openReplicated(t, 1)
 		r.grants("order:1001", "first", true)
 		r.servers.Replicas()[0].Kill(t)
@@ -213,7 +212,7 @@ func TestWriteOnMasterWithoutReplicasIsAskedAboutOnce(t *testing.T) {
 }
 
 func TestWritesOfAMasterWithoutReplicasAreNotWatched(t *testing.T) {
-	fixture.Virtual(t, func(t *testing.T) {
+	virtual(t, func(t *testing.T) {
 		r := openReplicated(t, 0)
 		r.grants("order:1001", "first", true)
 		for i := range 3 {

@@ -1,10 +1,9 @@
-package wait_test
+package wait
 
 import (
 	"testing"
 
-	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"go.uber.org/goleak"
 )
 
-// TestMain serves the tests in package wait too, which can't import fixture: that imports wait.
-func TestMain(m *testing.M) { fixture.Main(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

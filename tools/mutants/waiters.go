@@ -62,11 +62,11 @@ var waiterGuards = map[string]struct{ folder, test string }{
 	"red: the caller with the first member asks again": {"multilock", "TestProcessesThatTryAFreeRedLockTogetherHaveOneWinner"},
 	"red: a refused attempt awaits the first member":   {"multilock", "TestRefusedAttemptAwaitsTheFirstReachableMember"},
 	"red: a tie leaves time for the rollback":          {"multilock", "TestHolderWithoutTheFirstMemberCausesNoTimeout"},
-	"values: a scout's successor tries at once":        {"internal/wait", "TestSuccessorOfAScoutTriesAtOnce"},
-	"values: a scout tries from any place in its list": {"internal/wait", "TestFollowerGetsItsValuesWhateverBecomesOfItsScout"},
-	"values: followers without messages poll":          {"internal/wait", "TestFollowersWithoutChannelsPollForThemselves"},
-	"values: followers report a silent server":         {"internal/wait", "TestFollowersReportTheOutageThatTheirScoutMeets"},
-	"values: followers meet their scout's failure":     {"internal/wait", "TestFollowerIsServedWhileTheRequestsOfItsScoutFail"},
+	"values: a scout's successor tries at once":        {"internal/wait/clients", "TestSuccessorOfAScoutTriesAtOnce"},
+	"values: a scout tries from any place in its list": {"internal/wait/clients", "TestFollowerGetsItsValuesWhateverBecomesOfItsScout"},
+	"values: followers without messages poll":          {"internal/wait/clients", "TestFollowersWithoutChannelsPollForThemselves"},
+	"values: followers report a silent server":         {"internal/wait/clients", "TestFollowersReportTheOutageThatTheirScoutMeets"},
+	"values: followers meet their scout's failure":     {"internal/wait/clients", "TestFollowerIsServedWhileTheRequestsOfItsScoutFail"},
 }
 
 func init() {

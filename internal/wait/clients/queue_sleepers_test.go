@@ -1,4 +1,4 @@
-package wait_test
+package clients_test
 
 import (
 	"context"

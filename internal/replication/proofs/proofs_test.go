@@ -1,4 +1,5 @@
-package replication_test
+// Package proofs_test checks that whole clients get the proof that each script needs.
+package proofs_test
 
 import (
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/semaphore"
 )
+
+func TestMain(m *testing.M) { fixture.Main(m) }
 
 type proof int
 

@@ -1,5 +1,5 @@
 //nolint:testifylint // the scenes run in goroutines of their own, where require must not be used
-package wait_test
+package clients_test
 
 import (
 	"cmp"
