@@ -36,8 +36,9 @@ func TestWaiterRenewsItsDeadlineWithItsUsualPolls(t *testing.T) {
 				waiter := enqueue(t, s, 1, fairlock.New(fixture.Open(t, relay.URL(), func(c *config.Config) { c.FallbackPoll = poll }), name))
 				time.Sleep(poll / 2)
 				var attempts atomic.Int64
+				isAttempt := fixture.RunsScript("fair_acquire")
 				relay.OnRequest(func(cmd []string) redistest.Action {
-					if fixture.RunsScript("fair_acquire")(cmd) {
+					if isAttempt(cmd) {
 						attempts.Add(1)
 					}
 					return redistest.Pass()
