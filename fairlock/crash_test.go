@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // services are three services with default settings that share a fair lock. One of them can crash.
@@ -105,13 +106,13 @@ func TestCrashedServiceCostsTheServerLinearWork(t *testing.T) {
 // of the crashed waiters before it too.
 func TestCrashedWaitersLeaveNoTimeToAnOlderWaiter(t *testing.T) {
 	t.Parallel()
-	for title, c := range map[string]struct{ before, crashed, between, behind int }{
+	for title, c := range size.Sample(map[string]struct{ before, crashed, between, behind int }{
 		"right behind them":             {0, 20, 0, 0},
 		"behind a live waiter":          {0, 20, 1, 0},
 		"at the front of a long queue":  {0, 5, 1, 50},
 		"in the middle of a long queue": {0, 5, 50, 50},
 		"behind a crashed crowd":        {1, 50, 0, 0},
-	} {
+	}) {
 		withServices(t, title, func(s *services) {
 			hold := fixture.Take(s.T, s.holder)
 			s.queueIdle(s.live, c.before)
@@ -150,7 +151,7 @@ func TestOlderWaiterKeepsItsPlaceAfterAnEarlyRelease(t *testing.T) {
 func TestCrashedWaiterBlocksTheLockNoLongerThanPromised(t *testing.T) {
 	t.Parallel()
 	for holder, limit := range map[string]time.Duration{"Go": 14 * time.Second, "Java": 25 * time.Second} {
-		for seconds := 1; seconds <= 12; seconds++ { // the release falls on each phase of the polls
+		for seconds := 1; seconds <= 12; seconds += size.Sampled(1, 6) { // the release falls on each phase of the polls
 			withServices(t, fmt.Sprint(holder, seconds), func(s *services) {
 				hold := fixture.Take(s.T, s.holder, redlatch.WithLease(time.Minute))
 				var served time.Time

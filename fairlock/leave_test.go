@@ -9,12 +9,13 @@ import (
 
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // The server has not seen the script for leaving, and the process does nothing after the call.
 func TestDistantWaiterHasLeftTheQueueWhenItsCallReturns(t *testing.T) {
 	t.Parallel()
-	for limit := 300 * time.Millisecond; limit < 1500*time.Millisecond; limit += 130 * time.Millisecond {
+	for limit := 300 * time.Millisecond; limit < 1500*time.Millisecond; limit += size.Sampled(130*time.Millisecond, 520*time.Millisecond) {
 		fixture.Virtual(t, func(t *testing.T) {
 			r := fixture.New(t)
 			hold := r.Take(fairlock.New(r.Other, fixture.LockName))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/lua"
 )
 
@@ -16,7 +17,7 @@ func TestScriptsUseNothingThatOtherServersLack(t *testing.T) {
 	for _, source := range []string{"table.unpack(ids)", "redis.call('set', KEYS[1], f(a), g(redis.call('get', KEYS[2])))"} {
 		require.Regexp(t, lacking, source)
 	}
-	for _, script := range lua.Catalog() {
+	for _, script := range size.SampleOf(lua.Catalog()) {
 		require.Empty(t, lacking.FindString(script.Source), script.Name)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
 	"github.com/redlatch/redlatch/rwlock"
@@ -208,7 +209,7 @@ func TestNoCallerStarvesWhateverMembersTheOthersTake(t *testing.T) {
 					l := all(fixture.Open(t, server.URL()), strings.Split(names, "")...)
 					locks = append(locks, l.Paced(patience))
 				}
-				takeTurns(t, 10, locks...)
+				takeTurns(t, size.Sampled(10, 3), locks...)
 				fixture.RequireNothingLeft(t, server)
 			})
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -88,7 +89,7 @@ func requireHas(t *testing.T, hold *redlatch.Hold, member redlatch.Locker) {
 
 func TestRedHoldOutlivesARollingRestartBesideWaiters(t *testing.T) {
 	t.Parallel()
-	for _, servers := range []int{3, 5} {
+	for _, servers := range size.SampleOf([]int{3, 5}) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newInMemory(t, servers)
 			members := s.members(config.Config{})
@@ -293,7 +294,7 @@ func TestHealingDoesNotStartALimitAgain(t *testing.T) {
 	with := func(o redlatch.AcquireOption) func(redlatch.Locker) redlatch.Locker {
 		return func(m redlatch.Locker) redlatch.Locker { return redlatch.With(m, o) }
 	}
-	for name, c := range map[string]struct {
+	for name, c := range size.Sample(map[string]struct {
 		maxHold time.Duration
 		wrap    func(redlatch.Locker) redlatch.Locker
 		opts    []redlatch.AcquireOption
@@ -307,7 +308,7 @@ func TestHealingDoesNotStartALimitAgain(t *testing.T) {
 			return redlatch.With(multilock.New(m), redlatch.WithLease(limit))
 		}},
 		"WithLease": {wrap: with(redlatch.WithLease(limit))},
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

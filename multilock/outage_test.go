@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -59,7 +60,7 @@ func TestErrorAtADeadlineMatchesWhatASingleLocksDoes(t *testing.T) {
 	}
 	for shape, combine := range shapes {
 		for trouble, begin := range troubles {
-			for _, deadline := range []time.Duration{500 * time.Millisecond, 5 * time.Second} {
+			for _, deadline := range size.SampleOf([]time.Duration{500 * time.Millisecond, 5 * time.Second}) {
 				t.Run(fmt.Sprint(shape, trouble, deadline), func(t *testing.T) {
 					t.Parallel()
 					fixture.Virtual(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rlock"
@@ -367,7 +368,7 @@ func TestManyCallersGetTheMajorityOneAfterTheOther(t *testing.T) {
 	for what, c := range map[string]struct {
 		callers, turns int
 		dead           bool
-	}{"AllServers": {8, 10, false}, "OneIsDead": {4, 5, true}} {
+	}{"AllServers": {8, size.Sampled(10, 2), false}, "OneIsDead": {4, size.Sampled(5, 2), true}} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/seed"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/periodic"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -40,7 +41,7 @@ func TestJobGoesOnEachTimeThatTheClockIsSetBackByHours(t *testing.T) {
 
 func TestShortStepBackIsLoggedAndRepeatsNoRun(t *testing.T) {
 	t.Parallel()
-	for _, step := range []time.Duration{4 * time.Minute, 30 * time.Minute, time.Hour} {
+	for _, step := range size.SampleOf([]time.Duration{4 * time.Minute, 30 * time.Minute, time.Hour}) {
 		fleetCase(t, step.String(), func(t *testing.T, f *fleet) {
 			f.start(1)
 			at(interval + 10*time.Second)

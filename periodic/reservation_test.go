@@ -14,6 +14,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/periodic"
 	"github.com/redlatch/redlatch/rlock"
 )
@@ -71,10 +72,10 @@ var leavings = map[string]func(*fleet, *pod){
 // Spring's scheduler has one thread by default, so a job is late behind the other jobs of its time.
 func TestUnchangedSpringJobLeavesEachRunToGo(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ every, late, wait time.Duration }{
+	for _, c := range size.SampleOf([]struct{ every, late, wait time.Duration }{
 		{time.Minute, -1900 * ms, 0}, {time.Minute, 0, 0}, {time.Minute, 20 * ms, 0}, {time.Minute, 14 * time.Second, 0},
 		{time.Minute, 0, 14 * time.Second}, {3 * time.Second, 1400 * ms, 0}, {time.Second, -200 * ms, 0}, {time.Second, 450 * ms, 0},
-	} {
+	}) {
 		for _, attempts := range []int{1, 3} {
 			fleetCase(t, fmt.Sprint(c.every, c.late, c.wait, attempts), func(t *testing.T, f *fleet) {
 				f.every(c.every)
@@ -245,7 +246,7 @@ func TestWorkOfAReservedRunCanDetachTheJobsLock(t *testing.T) {
 func TestPodThatLeavesAsItsRunBeginsCostsNoLaterRun(t *testing.T) {
 	t.Parallel()
 	for how, leave := range leavings {
-		for after := -ms / 2; after < 8*ms; after += ms {
+		for after := -ms / 2; after < 8*ms; after += size.Sampled(ms, 3*ms) {
 			fleetCase(t, fmt.Sprint(how, " after ", after), func(_ *testing.T, f *fleet) {
 				f.every(5 * time.Second)
 				p := f.start(1)
@@ -295,7 +296,7 @@ func TestReservationThatEndsInAnOutageIsNoLostLock(t *testing.T) {
 		for _, c := range []struct{ every, delay time.Duration }{
 			{time.Second, maxDelay}, {5 * time.Second, maxDelay}, {time.Minute, maxDelay}, {time.Minute, time.Second},
 		} {
-			for _, seconds := range []int{1, 2, 4, 5, 7, 20} {
+			for _, seconds := range size.Sampled([]int{1, 2, 4, 5, 7, 20}, []int{7}) {
 				lasts := time.Duration(seconds) * time.Second
 				fleetCase(t, fmt.Sprint(how, c.every, c.delay, lasts), func(t *testing.T, f *fleet) {
 					f.every(c.every)

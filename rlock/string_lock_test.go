@@ -9,6 +9,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/rlock"
 )
 
@@ -102,7 +103,7 @@ func TestHoldThatAStringLockHasReplacedIsLost(t *testing.T) {
 				waiter := r.Queue(r.Lock(), redlatch.WithLease(time.Hour)) // its hand-off needs a request
 				put()
 				notice(r, hold)
-				time.Sleep(time.Minute)
+				time.Sleep(size.Sampled(time.Minute, 5*time.Second))
 				waiter.Waits()
 				require.Equal(r, "theirs", r.Server.Do(r, "GET", fixture.LockName).Text())
 				r.Server.Do(r, "DEL", fixture.LockName)

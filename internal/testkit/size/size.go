@@ -38,6 +38,15 @@ func Sample[V any](cases map[string]V) map[string]V {
 	return Sampled(cases, few)
 }
 
+// SampleOf is like Sample for a list. It keeps the first case, and every fourth after that.
+func SampleOf[V any](cases []V) []V {
+	var few []V
+	for chunk := range slices.Chunk(cases, 4) {
+		few = append(few, chunk[0])
+	}
+	return Sampled(cases, few)
+}
+
 // DefaultParallel lets n tests run at a time, unless the command line has -parallel. TestMain must
 // call it before it runs the tests.
 func DefaultParallel(n int) {

@@ -23,6 +23,8 @@ func TestSampleKeepsEveryFourthCaseOnlyOnRequest(t *testing.T) {
 	all := map[string]int{"a": 1, "b": 2, "c": 3, "d": 4, "e": 5}
 	t.Setenv("REDLATCH_SAMPLE", "")
 	require.Equal(t, all, Sample(all))
+	require.Equal(t, []int{5, 4, 3, 2, 1}, SampleOf([]int{5, 4, 3, 2, 1}))
 	t.Setenv("REDLATCH_SAMPLE", "1")
 	require.Equal(t, map[string]int{"a": 1, "e": 5}, Sample(all))
+	require.Equal(t, []int{5, 1}, SampleOf([]int{5, 4, 3, 2, 1}))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/redlatchtest"
 )
 
@@ -86,7 +87,7 @@ func TestRefusalBeforeACallIsNoEvidenceForThatCall(t *testing.T) {
 func TestGrantOfAWaiterThatHasLeftIsNoOtherOwner(t *testing.T) {
 	const trip, released, end = 90 * msec, 2 * time.Second, 8 * time.Second
 	for _, limit := range []time.Duration{250 * msec, 300 * msec} {
-		for _, interval := range []time.Duration{7 * msec, 10 * msec, 20 * msec} {
+		for _, interval := range size.SampleOf([]time.Duration{7 * msec, 10 * msec, 20 * msec}) {
 			onStage(t, fmt.Sprint(limit, " every ", interval), func(s *stage) {
 				s.holdUntil(plainLock(s.other), released)
 				s.server.Delay(trip)

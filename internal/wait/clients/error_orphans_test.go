@@ -39,7 +39,7 @@ func TestOneStallHasNoLastingEffect(t *testing.T) {
 	kinds := maps.Clone(queueingKinds)
 	kinds["fair"] = fairLock
 	kinds["read"] = readLock
-	for kind, wanted := range size.Sample(kinds) {
+	for kind, wanted := range size.Sampled(kinds, map[string]func(*redlatch.Client) redlatch.Locker{"fair": fairLock}) {
 		obstacle := wanted
 		if kind == "read" {
 			obstacle = queueingKinds["write"]

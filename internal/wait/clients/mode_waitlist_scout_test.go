@@ -16,6 +16,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 	"github.com/redlatch/redlatch/redlatchtest"
 	"github.com/redlatch/redlatch/rwlock"
 )
@@ -209,7 +210,7 @@ func TestReadersThatTimeOutBehindAWaitingWriterReportNoOutage(t *testing.T) {
 // reader began. The scout's back-off is random, so one run can miss the fault.
 func TestOneFailedRequestDelaysOneReader(t *testing.T) {
 	t.Parallel()
-	for range 10 {
+	for range size.Sampled(10, 2) {
 		fixture.Virtual(t, func(t *testing.T) {
 			r, calls := behindWriter(t, 20)
 			time.Sleep(14700 * msec)

@@ -45,7 +45,7 @@ func TestHotSemaphoreServesCallersThatHangUp(t *testing.T) {
 		nearRedis(t, fmt.Sprint(pods, " pods"), func(s *stage) {
 			client, readLog := s.logging(config.ShedAuto)
 			clients := []*redlatch.Client{client, s.client, s.other}[:pods]
-			for _, at := range []time.Duration{time.Second, 12 * time.Second, 23 * time.Second} {
+			for _, at := range size.SampleOf([]time.Duration{time.Second, 12 * time.Second, 23 * time.Second}) {
 				var all sync.WaitGroup
 				var late []*arrival
 				for i, client := range clients {
@@ -62,7 +62,7 @@ func TestHotSemaphoreServesCallersThatHangUp(t *testing.T) {
 }
 
 func TestPatientCallersFinishAtAHotSemaphore(t *testing.T) {
-	for _, p := range []patience{{cancel: 3 * time.Second}, {wait: 1500 * msec}} {
+	for _, p := range size.SampleOf([]patience{{cancel: 3 * time.Second}, {wait: 1500 * msec}}) {
 		nearRedis(t, fmt.Sprint(p.wait, ",", p.cancel), func(s *stage) {
 			patient := atRandom(arrival{at: 3 * time.Second, patience: p, work: 300 * msec}, 3, 10*time.Second)
 			s.serve(permitsOf(s.client, apiPermits), append(apiCalls(msec, 2.5, 12*time.Second), patient...)...)

@@ -82,7 +82,7 @@ func TestHotLockServesCallersThatHangUp(t *testing.T) {
 			if kind == "multi" { // Its random pauses make the share vary between 14 and 19 %.
 				least = 11
 			}
-			for _, at := range []time.Duration{time.Second, 10 * time.Second, 20 * time.Second} {
+			for _, at := range size.SampleOf([]time.Duration{time.Second, 10 * time.Second, 20 * time.Second}) {
 				calls := atRandom(handler(at, time.Second), 100, at+6*time.Second)
 				s.serve(lock(client), calls...)
 				s.requireFinished(least, calls[len(calls)/3:])
@@ -93,14 +93,14 @@ func TestHotLockServesCallersThatHangUp(t *testing.T) {
 }
 
 func TestPatientCallersFinishBesideCallersThatHangUp(t *testing.T) {
-	for _, p := range []patience{
+	for _, p := range size.SampleOf([]patience{
 		{cancel: 1250 * msec},
 		{cancel: 1500 * msec},
 		{cancel: 2 * time.Second},
 		{cancel: 5 * time.Second},
 		{deadline: 1250 * msec},
 		{wait: 1200 * msec},
-	} {
+	}) {
 		for _, rate := range size.Sampled([]float64{40, 100}, []float64{40}) {
 			nearRedis(t, fmt.Sprint(p.wait, ",", p.deadline, ",", p.cancel, "/", rate), func(s *stage) {
 				patient := atRandom(arrival{at: 3 * time.Second, patience: p, work: handlerWork}, 3, 15*time.Second)
@@ -260,7 +260,7 @@ func TestCancellationsAtALockThatKeepsUpChangeNothing(t *testing.T) {
 }
 
 func TestHangUpsAtRandomTimesHarmNoOtherCall(t *testing.T) {
-	for _, rate := range []float64{2, 6, 12} {
+	for _, rate := range size.Sampled([]float64{2, 6, 12}, []float64{6}) {
 		nearRedis(t, fmt.Sprint(rate), func(s *stage) {
 			stay, leave := hurried(14, 30*time.Second), atRandom(handler(2*msec, 0), rate, 30*time.Second)
 			random := rand.New(rand.NewPCG(1, 2))
@@ -332,7 +332,7 @@ func TestHangUpsKeepAPromisedOrderAndAreLogged(t *testing.T) {
 
 // A pool's queue never empties. After 5 s of long holds, all calls have just enough time again.
 func TestPoolOfWorkersRecoversFromHangUps(t *testing.T) {
-	for _, workers := range []int{6, 9, 16, 40} {
+	for _, workers := range size.Sampled([]int{6, 9, 16, 40}, []int{9}) {
 		nearRedis(t, strconv.Itoa(workers), func(s *stage) {
 			var pool sync.WaitGroup
 			for i := range workers {
@@ -370,7 +370,7 @@ func TestHotLockReadsNoContextAfterItsCall(t *testing.T) {
 	} {
 		nearRedis(t, kind, func(s *stage) {
 			lock := newLock(s)
-			calls := atRandom(handler(msec, 400*msec), 50, 1500*msec)
+			calls := atRandom(handler(msec, 400*msec), 50, size.Sampled(1500*msec, 600*msec))
 			s.play(calls, func(ctx context.Context, c *arrival, _ ...redlatch.AcquireOption) error {
 				reused := fixture.NewReused(ctx)
 				err := redlatch.Run(reused, lock, func(context.Context) error { return workFor(ctx, c.work) })

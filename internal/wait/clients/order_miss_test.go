@@ -55,7 +55,7 @@ var queueingKinds = map[string]func(*redlatch.Client) redlatch.Locker{
 
 func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
 	const released, end = 2 * time.Second, 6 * time.Second
-	for kind, lock := range queueingKinds {
+	for kind, lock := range size.Sample(queueingKinds) {
 		for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 			onStage(t, kind+"/"+way, func(s *stage) {
 				s.holdUntil(lock(s.other), released)
@@ -69,12 +69,13 @@ func TestFreeLockIsTakenHoweverManyCallsWait(t *testing.T) {
 
 // Hand-offs let a plain lock serve all these calls, once a waiter has got the lock.
 func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
-	const period, spell, spells = 8 * time.Second, 2 * time.Second, 3
-	for _, trip := range []time.Duration{nextRegion, farAway} {
+	const period, spell = 8 * time.Second, 2 * time.Second
+	end := size.Sampled(3*period, 2*period)
+	for _, trip := range size.Sampled([]time.Duration{nextRegion, farAway}, []time.Duration{farAway}) {
 		for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 			onStage(t, fmt.Sprint(trip, "/", way), func(s *stage) {
 				s.server.Delay(trip)
-				for at := time.Duration(0); at < spells*period; at += period {
+				for at := time.Duration(0); at < end; at += period {
 					s.at(at, func() {
 						assert.NoError(s, redlatch.Run(s.Context(), plainLock(s.other), func(context.Context) error {
 							time.Sleep(spell)
@@ -82,7 +83,7 @@ func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
 						}))
 					})
 				}
-				calls := steadily(7*msec, spells*period, p)
+				calls := steadily(7*msec, end, p)
 				s.lock(plainLock(s.client), calls...)
 				for _, c := range calls {
 					if since := c.at % period; since > spell+takenWithin+time.Second && since < period-time.Second {
@@ -96,7 +97,7 @@ func TestLockServesAllCallsAgainAfterEachBusySpell(t *testing.T) {
 
 func TestPermitsOfEachSizeAreTakenHoweverManyCallsWait(t *testing.T) {
 	const total, released, end = 4, 2 * time.Second, 8 * time.Second
-	for way, p := range waysToGiveUp(time.Second) {
+	for way, p := range size.Sample(waysToGiveUp(time.Second)) {
 		onStage(t, way, func(s *stage) {
 			s.holdUntil(semaphore.NewExpirable(s.other, "pool", semaphore.Total(total)).Permits(total), released)
 			s.server.Delay(farAway)
