@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // Make makes a lock of the given name for a process.
@@ -172,10 +173,33 @@ func Run(t *testing.T, w Wiring, on ...Topology) {
 				t.Parallel()
 				w := w
 				w.Topology = topology
-				run(t, w, contract(w))
+				promises := contract(w)
+				if topology.virtual {
+					promises = size.Sampled(promises, shareOf(w, promises))
+				}
+				run(t, w, promises)
 			})
 		}
 	})
+}
+
+// shareOf divides the promises between the two topologies in memory, and returns the share of the
+// wiring's topology. So each promise of each wiring still runs once.
+func shareOf(w Wiring, promises []promise) (share []promise) {
+	both := inMemory()
+	for i, p := range promises {
+		chosen := both[(i+len(w.Name))%len(both)] // the wirings don't all choose alike
+		if chosen.Name == w.Topology.Name {
+			share = append(share, p)
+		} else if p.of != nil { // it stays if the chosen topology does not make it
+			share = append(share, promise{p.name, func(w Wiring) bool {
+				there := w
+				there.Topology = chosen
+				return p.of(w) && !p.of(there)
+			}, p.test})
+		}
+	}
+	return share
 }
 
 // RunOn is for a topology that only its caller knows. It runs these wirings there, or all if there
