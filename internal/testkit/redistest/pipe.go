@@ -22,13 +22,14 @@ type pipeEnd struct {
 }
 
 func newPipe(addr memoryAddr) (client, server *pipeEnd) {
-	up, down := &stream{changed: make(chan struct{}, 1)}, &stream{changed: make(chan struct{}, 1)}
+	up, down := newStream(), newStream()
 	return &pipeEnd{in: down, out: up, addr: addr}, &pipeEnd{in: up, out: down, addr: addr}
 }
 
 // stream is one direction of a pipe, for one reader at a time.
 type stream struct {
 	changed chan struct{} // capacity 1: the reader must look again
+	alarm   *time.Timer   // the same, for the next packet or the deadline; set with mu held
 
 	mu       sync.Mutex // guards the rest
 	packets  []packet
@@ -42,6 +43,12 @@ type packet struct {
 	due   time.Time
 }
 
+func newStream() *stream {
+	s := &stream{changed: make(chan struct{}, 1), alarm: time.NewTimer(time.Hour)}
+	s.alarm.Stop()
+	return s
+}
+
 func (s *stream) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,35 +59,39 @@ func (s *stream) change(f func()) {
 	}
 }
 
-// take reads what has arrived. If there is nothing, it says when to look again; zero for never.
-func (s *stream) take(b []byte) (n int, again time.Time, err error) {
+// take reads what has arrived. If there is nothing, it sets the alarm for the next look.
+func (s *stream) take(b []byte) (n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	switch {
 	case s.unread:
-		return 0, again, net.ErrClosed
+		return 0, net.ErrClosed
 	case !s.deadline.IsZero() && !now.Before(s.deadline):
-		return 0, again, os.ErrDeadlineExceeded
+		return 0, os.ErrDeadlineExceeded
 	case len(s.packets) == 0 && s.ended:
-		return 0, again, io.EOF
+		return 0, io.EOF
 	case len(s.packets) == 0:
-		return 0, s.deadline, nil
+		if !s.deadline.IsZero() {
+			s.alarm.Reset(s.deadline.Sub(now))
+		}
+		return 0, nil
 	}
 	next := &s.packets[0]
 	if next.due.After(now) {
-		return 0, next.due, nil
+		s.alarm.Reset(next.due.Sub(now))
+		return 0, nil
 	}
 	n = copy(b, next.bytes)
 	if next.bytes = next.bytes[n:]; len(next.bytes) == 0 {
 		s.packets = s.packets[1:]
 	}
-	return n, again, nil
+	return n, nil
 }
 
 func (p *pipeEnd) Read(b []byte) (int, error) {
 	for {
-		n, again, err := p.in.take(b)
+		n, err := p.in.take(b)
 		switch {
 		case err == io.EOF: //nolint:errorlint // take does not wrap
 			return 0, err
@@ -88,32 +99,30 @@ func (p *pipeEnd) Read(b []byte) (int, error) {
 			return 0, &net.OpError{Op: "read", Net: "tcp", Addr: p.addr, Err: err}
 		case n > 0 || len(b) == 0:
 			return n, nil
-		case again.IsZero():
-			<-p.in.changed
-			continue
 		}
-		timer := time.NewTimer(time.Until(again))
 		select {
 		case <-p.in.changed:
-		case <-timer.C:
+		case <-p.in.alarm.C:
 		}
-		timer.Stop()
 	}
 }
 
-func (p *pipeEnd) Write(b []byte) (n int, err error) {
+// Write lets the reader sleep until the bytes are due.
+func (p *pipeEnd) Write(b []byte) (int, error) {
 	s := p.out
-	s.change(func() {
-		switch {
-		case s.ended:
-			err = &net.OpError{Op: "write", Net: "tcp", Addr: p.addr, Err: net.ErrClosed}
-		case s.unread:
-			err = &net.OpError{Op: "write", Net: "tcp", Addr: p.addr, Err: os.NewSyscallError("write", syscall.EPIPE)}
-		default:
-			n, s.packets = len(b), append(s.packets, packet{bytes.Clone(b), time.Now().Add(hop)})
-		}
-	})
-	return n, err
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.ended:
+		return 0, &net.OpError{Op: "write", Net: "tcp", Addr: p.addr, Err: net.ErrClosed}
+	case s.unread:
+		return 0, &net.OpError{Op: "write", Net: "tcp", Addr: p.addr, Err: os.NewSyscallError("write", syscall.EPIPE)}
+	}
+	s.packets = append(s.packets, packet{bytes.Clone(b), time.Now().Add(hop)})
+	if len(s.packets) == 1 {
+		s.alarm.Reset(hop)
+	}
+	return len(b), nil
 }
 
 // CloseWrite ends one direction.
