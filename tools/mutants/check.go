@@ -34,8 +34,8 @@ func compile(ctx context.Context, root, folder string, o overlay) error {
 	if err := write(path, string(text)); err != nil {
 		return err
 	}
-	// Nobody runs this code, and without inlining it compiles in half the time.
-	args := []string{"build", "-gcflags=./...=-l -dwarf=false", "-overlay", path}
+	// Nobody runs this code, and without optimisation it compiles in less than half the time.
+	args := []string{"build", "-gcflags=./...=-N -l -dwarf=false", "-overlay", path}
 	for file := range o.Replace {
 		args = append(args, filepath.Dir(file))
 	}
