@@ -183,6 +183,10 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 	t.Parallel()
 	alerts := newMonitor(t)
 	for _, situation := range situations {
+		length := forATrouble
+		if situation.alert == healthy {
+			length = forAnIncident
+		}
 		for use := range strings.FieldsSeq(situation.uses) {
 			name := situation.name + "/" + use
 			check := func(fired []string) {
@@ -194,7 +198,7 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 			}
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				s, scrapes := runService(t, use, situation.setUp)
+				s, scrapes := runService(t, use, length, situation.setUp)
 				alerts.add(scrapes.continued(), check)
 				t.Logf("%d of %d calls have failed", s.failed.Load(), s.calls.Load())
 				for series, value := range scrapes[len(scrapes)-1] {
@@ -215,14 +219,14 @@ func TestEachCauseFiresItsAlertAndHealthyUseFiresNone(t *testing.T) {
 func TestLoadSheddingShowsInTheMetrics(t *testing.T) {
 	t.Parallel()
 	for event, setUp := range map[string]func(*service){"held back": overload, "shed": crowd, "cut off": crowd} {
-		s, scrapes := runService(t, "plain/deadline", setUp)
+		s, scrapes := runService(t, "plain/deadline", forATrouble, setUp)
 		count := scrapes[len(scrapes)-1][`redlatch_events_total{event="`+event+`"}`]
 		assert.Positive(t, count, event)
 		assert.LessOrEqual(t, int64(count), s.calls.Load(), event)
 	}
 }
 
-func runService(t *testing.T, use string, setUp func(*service)) (s *service, scrapes recording) {
+func runService(t *testing.T, use string, length int, setUp func(*service)) (s *service, scrapes recording) {
 	t.Helper()
 	kind, limitedBy, _ := strings.Cut(use, "/")
 	fixture.Virtual(t, func(t *testing.T) {
@@ -233,7 +237,7 @@ func runService(t *testing.T, use string, setUp func(*service)) (s *service, scr
 		s.perSecond.Store(3)
 		s.serveAt(redistest.Start(t))
 		setUp(s)
-		scrapes = s.record()
+		scrapes = s.record(length)
 	})
 	return s, scrapes
 }

@@ -22,6 +22,13 @@ import (
 
 const ms = time.Millisecond
 
+// These are the numbers of scrapes in a recording. recording.continued repeats the second half, so
+// the first half must include the beginning of a lasting trouble, or all of a passing incident.
+var (
+	forATrouble   = size.Of(4, allScrapes)
+	forAnIncident = size.Of(6, allScrapes)
+)
+
 // service is a process whose calls arrive at random, whether or not earlier calls have returned.
 type service struct {
 	t      *testing.T
@@ -59,7 +66,7 @@ func (s *service) after(d time.Duration, incident func()) {
 }
 
 // record runs the service, and returns what Prometheus would have scraped.
-func (s *service) record() (scrapes recording) {
+func (s *service) record(length int) (scrapes recording) {
 	m := prometheus.New(prometheus.Options{})
 	c := fixture.Client(s.t, s.cfg, nil, redlatch.WithObserver(m), s.log.Option())
 	m.Watch(c)
@@ -74,7 +81,7 @@ func (s *service) record() (scrapes recording) {
 			time.Sleep(time.Duration(random.ExpFloat64() * float64(time.Second) / float64(s.perSecond.Load())))
 		}
 	})
-	for range size.Of(6, allScrapes) {
+	for range length {
 		time.Sleep(scrapeEvery)
 		scrapes = append(scrapes, samples(s.t, m))
 	}
