@@ -139,10 +139,12 @@ func TestJavaKeepsItsShareOfAMemberWhenMultiLocksBatch(t *testing.T) {
 	}
 }
 
+// A few long waits in a cycle dominate a round, so the ratio of one round varies by about 15 %. The
+// test therefore adds up rounds until Java is clearly no worse off, or the total is precise enough.
 func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 	t.Parallel()
-	const clients, inGo, inJava = 4, 12, 4
-	share := func(w way) float64 {
+	const clients, inGo, inJava, maxRounds = 4, 12, 4, 10
+	share := func(w way, round uint64) float64 {
 		var sections atomic.Int64
 		virtual(t, func(t *testing.T, n *network) {
 			var pods []*redlatch.Client
@@ -154,7 +156,7 @@ func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 			for i := range inGo + inJava {
 				callers.Go(func() {
 					p := &jvm{network: n, trip: usual}
-					for random := rand.New(rand.NewPCG(1, uint64(i))); time.Now().Before(end); { //nolint:gosec // i is small
+					for random := rand.New(rand.NewPCG(round, uint64(i))); time.Now().Before(end); { //nolint:gosec // i is small
 						drawn := random.Perm(20)
 						pair := []string{"n" + strconv.Itoa(drawn[0]), "n" + strconv.Itoa(drawn[1])}
 						if i < inGo {
@@ -177,7 +179,15 @@ func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 		t.Logf("Java had %d sections", sections.Load())
 		return float64(sections.Load())
 	}
-	require.GreaterOrEqual(t, share(inTurn), 0.8*share(unbatched))
+	var with, without float64
+	for round := range uint64(maxRounds) {
+		with += share(inTurn, round)
+		without += share(unbatched, round)
+		if with >= 0.95*without {
+			break
+		}
+	}
+	require.GreaterOrEqual(t, with, 0.8*without)
 }
 
 // acquireAll takes plain locks in the order given, and keeps each while it waits for the next.
