@@ -11,6 +11,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/fairlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/rlock"
@@ -79,6 +80,36 @@ func TestMessageBeforeTheSleepIsNotMissed(t *testing.T) {
 		close(late)
 		r.Release(waiter.Succeeds())
 		r.RequireNothingLeft()
+	})
+}
+
+// An earlier wait of the same owner has left a confirmed subscription behind, so no confirmation
+// will wake the waiter. The message arrives during its attempt, before it joins that subscription.
+func TestMessageBeforeJoiningALingeringSubscriptionIsNotMissed(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t, fixture.NoFallbackPoll)
+		hold := r.Take(fairlock.New(r.Other, "queue"))
+		lock, thread := fairlock.New(r.Client, "queue"), redlatch.WithThreadID(t.Context(), 7)
+		_, err := lock.Lock(thread, redlatch.WithWait(fixture.Brief()))
+		require.ErrorIs(t, err, redlatch.ErrNotAcquired)
+		time.Sleep(fixture.Brief())
+		r.AwaitListener()
+
+		var heard atomic.Bool
+		r.Relay.OnMessage(func(redistest.Message) bool { heard.Store(true); return true })
+		late := make(chan struct{})
+		attempt := r.Relay.Next(fixture.RunsScript("fair_acquire"), redistest.HoldReply(late))
+		waiter := fixture.Go(t, func() error {
+			return redlatch.Run(thread, lock, func(context.Context) error { return nil })
+		})
+		attempt.AwaitReply(t)
+		r.Release(hold)
+		r.Until(heard.Load, "the release message")
+		time.Sleep(fixture.Span(10 * time.Millisecond)) // for the client to receive the message
+		close(late)
+		require.NoError(t, waiter.Ends())
+		require.Less(t, waiter.Took, fixture.Brief())
 	})
 }
 

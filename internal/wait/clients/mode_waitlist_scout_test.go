@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -164,6 +165,30 @@ func TestSleepingReadersFailTogether(t *testing.T) {
 		for _, call := range calls {
 			require.ErrorIs(t, call.Ends(), redlatch.ErrUnavailable)
 			require.Less(t, call.Took, 10*time.Second)
+		}
+		r.Relay.OnRequest(nil)
+	})
+}
+
+// Otherwise each reader would meet the outage only as the next scout, one round trip after another.
+func TestFailureOfTheScoutMakesAllReadersTryAtOnce(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		const readers, trip = 20, 100 * msec
+		r, calls := behindWriter(t, readers)
+		r.Relay.RoundTrip(trip)
+		var attempts atomic.Int64
+		r.Relay.OnRequest(func(cmd []string) redistest.Action {
+			if redistest.SendsScript()(cmd) {
+				attempts.Add(1)
+				return redistest.AnswerError("LOADING Redis is loading the dataset in memory")
+			}
+			return redistest.Pass()
+		})
+		r.Until(func() bool { return attempts.Load() > 0 }, "the scout's attempt")
+		time.Sleep(4 * trip)
+		require.GreaterOrEqual(t, attempts.Load(), int64(readers))
+		for _, call := range calls {
+			require.ErrorIs(t, call.Ends(), redlatch.ErrUnavailable)
 		}
 		r.Relay.OnRequest(nil)
 	})
