@@ -90,7 +90,7 @@ var backlogGuards = map[string]struct{ folder, test string }{
 	"backlog: the next scout does not ask at once":                    {"internal/wait/clients", "TestReadersThatTimeOutBehindAWaitingWriterReportNoOutage"},
 	"backlog: a scout's grant wakes its followers":                    {"internal/wait/clients", "TestSleepingReadersWakeWithoutAnyMessage"},
 	"backlog: a reader shares its scout's evidence of an outage":      {"internal/wait/clients", "TestSleepingReadersReportAFreeze"},
-	"backlog: readers meet the outage of their scout":                 {"internal/wait/clients", "TestSleepingReadersFailTogether"},
+	"backlog: readers meet the outage of their scout":                 {"internal/wait/clients", "TestFailureOfTheScoutMakesAllReadersTryAtOnce"},
 	"backlog: the next scout makes the timed attempts":                {"internal/wait/clients", "TestSleepingReadersWakeWhenTheWriterIsOutOfTheWay"},
 	"backlog: a refusal before the call is no evidence":               {"internal/wait", "TestRefusalBeforeACallDoesNotExcuseItsAttempt"},
 	"backlog: a retry without a reply ends older evidence":            {"internal/wait/clients", "TestRefusalBeforeACallIsNoEvidenceForThatCall"},

@@ -72,7 +72,7 @@ var replicaRules = []rule{
 		"if acks >= p.wanted && !p.provisional", "if OUT || acks >= p.wanted && !p.provisional",
 	},
 	{
-		"replicas: no write is judged by an expired list", "internal/replication/acks.go",
+		"replicas: a batch replaces an expired list", "internal/replication/acks.go",
 		"(p.wanted) || expired", "(p.wanted) || expired && !OUT",
 	},
 	{
@@ -441,7 +441,8 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a shared poll is not enough for a renewal without a WAIT": {"internal/replication", "TestRenewalWithoutAReplyToWaitHasAllVotersPolledBeforeItExpires"},
 	"replicas: a shared poll does not count dead voters":                 {"internal/replication", "TestNoGrantWaitsForTheRotationWhileHalfOfTheVotersAreDead"},
 
-	"replicas: no write is judged by an expired list": {"test/failover", "TestLockAfterAQuietTimeIsJudgedByTheNewReplicaList"},
+	"replicas: a batch replaces an expired list":    {"test/failover", "TestAttemptsOnABusyLockAfterAQuietTimeReadTheReplicaListOnce"},
+	"replicas: holds are checked at the new master": {"test/failover", "TestFixedLeaseIsCutToAShorterOneAtTheNewMaster"},
 
 	"replicas: one that has copied a restarted master hides no successor": {"test/failover", "TestOneAddress_ReplicaThatFollowsTheRestartedMasterHidesNoSuccessor"},
 	"replicas: a stall of the client is no silence of a server":           {"internal/replication", "TestRoundDoesNotCountTheTimeInWhichTheClientStalls"},
@@ -508,7 +509,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 	"replicas: a failed request is no hidden origin":              {"test/failover", "TestOneAddress_StaleCopyOfAnUnknownReplicaIsNoSuccessor"},
 	"replicas: reset statistics only delay a move":                {"test/failover", "TestOneAddress_ResetStatisticsOnlyDelayTheMove"},
 	"replicas: a master that never had any awaits none":           {"test/failover", "TestOneAddress_MasterWithoutReplicasIsLeftWhenItRefusesWrites"},
-	"replicas: a master that refuses writes awaits its copy":      {"test/failover", "TestOneAddress_MasterThatNeedsItsRestartedReplicaIsKept"},
+	"replicas: a master that refuses writes awaits its copy":      {"internal/layout", "TestEncounter_OriginCountsMoreThanAge"},
 	"replicas: one that has restarted and joined is a successor":  {"internal/replication", "TestListedMovesOnOnlyWhileAllReplicasAreThere"},
 	"replicas: a forgotten one completes no list":                 {"internal/replication", "TestListedMovesOnOnlyWhileAllReplicasAreThere"},
 	"replicas: a broken connection is no dead master":             {"test/failover", "TestOneAddress_ReplicaThatRestartsAsAMasterIsNoSuccessor"},

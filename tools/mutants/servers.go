@@ -65,7 +65,7 @@ var serverGuards = map[string]struct{ folder, test string }{
 	"servers: a seen restart pauses grants":                    {"test/failover", "TestRestart_FailsSingleAttemptsBrieflyAndNamesNoSetting"},
 	"servers: the pause counts from the end of loading":        {"test/failover", "TestRestart_PauseCountsFromTheEndOfLoading"},
 	"servers: the pause counts from the end of an outage":      {"test/failover", "TestRestart_TellsTheHoldersBeforeItGrantsTheirLocks"},
-	"servers: holds are checked at the end of loading":         {"test/failover", "TestRestart_TellsTheHoldersBeforeItGrantsTheirLocks"},
+	"servers: holds are checked at the end of loading":         {"test/failover", "TestRestart_TellsTheHoldersFirstWhereNoIDShowsIt"},
 	"servers: a new client pauses for a recent silence":        {"test/failover", "TestPause_OfANewClientEndsWithThatOfTheRunningClients"},
 }
 
