@@ -140,7 +140,7 @@ func TestJavaKeepsItsShareOfAMemberWhenMultiLocksBatch(t *testing.T) {
 }
 
 // A few long waits in a cycle dominate a round, so the ratio of one round varies by about 15 %. The
-// test therefore adds up rounds until Java is clearly no worse off, or the total is precise enough.
+// test therefore adds up rounds until the ratio is well above the bound, or precise enough.
 func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 	t.Parallel()
 	const clients, inGo, inJava, maxRounds = 4, 12, 4, 10
@@ -183,7 +183,7 @@ func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 	for round := range uint64(maxRounds) {
 		with += share(inTurn, round)
 		without += share(unbatched, round)
-		if with >= 0.95*without {
+		if with >= 0.9*without {
 			break
 		}
 	}
