@@ -139,8 +139,8 @@ func TestJavaKeepsItsShareOfAMemberWhenMultiLocksBatch(t *testing.T) {
 	}
 }
 
-// A few long waits in a cycle dominate a round, so the ratio of one round varies by about 15 %. The
-// test therefore adds up rounds until the ratio is well above the bound, or precise enough.
+// Java's share varies by about 15 % from one round to the next, with or without batches. So the
+// test adds up rounds until the ratio is well above the bound, or maxRounds have run.
 func TestJavaKeepsItsShareOfPairsThatItTakesInReverseOrder(t *testing.T) {
 	t.Parallel()
 	const clients, inGo, inJava, maxRounds = 4, 12, 4, 10
