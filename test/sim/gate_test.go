@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,7 +40,7 @@ func gateWithClockTokens(seed uint64) outcome {
 // repeats its tokens after a loss, as Java's does.
 func TestGate_LosesUpdatesWithCountedTokens(t *testing.T) {
 	// Each search begins at a seed that is likely to end it.
-	for loss, first := range map[string]uint64{"restart": 8, "old snapshot": 30, "flush": 6, "eviction": 33, "failover": 130} {
+	for loss, first := range map[string]uint64{"restart": 9, "old snapshot": 30, "flush": 6, "eviction": 33, "failover": 146} {
 		t.Run(loss, func(t *testing.T) {
 			for seed := first; seed < 2000; seed++ {
 				o := runSeed(t, seed, func(seed uint64) outcome { return simulateGate(seed, true, loss) })
@@ -67,10 +68,9 @@ func simulateGate(seed uint64, counted bool, losses ...string) outcome {
 		c.CheckLockSyncedSlaves, c.TokenIdleAfter = synced, idle
 	}
 	var counter gated.Counter
+	var raiseCounter atomic.Bool // a worker must leave that to the driver, because a write plans events
 	part := repeats(func(w *worker, ctx context.Context) {
-		if counted {
-			s.countFromAhead()
-		}
+		raiseCounter.Store(counted)
 		w.updateBehindGate(ctx, &counter)
 	})
 	for range 3 {
@@ -86,7 +86,11 @@ func simulateGate(seed uint64, counted bool, losses ...string) outcome {
 		s.planFault(dataLosses[losses[s.rnd.IntN(len(losses))]])
 	}
 	s.planFault(others[s.rnd.IntN(len(others))])
-	s.runProcesses(func() {})
+	s.runProcesses(func() {
+		if raiseCounter.Swap(false) {
+			s.countFromAhead()
+		}
+	})
 
 	v := counter.Verdict()
 	s.calls["update"], s.calls["refused by the gate"], s.calls["lost update"] = v.Written, v.Refused, len(v.LostUpdates)
