@@ -73,6 +73,8 @@ type storm struct {
 	troubled atomic.Bool
 	faults   sync.WaitGroup
 	noted    sync.Map // the keys for which a script has named the notes: a process has asked for that mark
+	deleted  sync.Map // the keys for which a DEL has arrived
+	revived  sync.Map // the keys whose latest request is a SET that has arrived after a DEL
 
 	dice   sync.Mutex // guards random
 	random *rand.Rand
@@ -196,6 +198,7 @@ func (s *storm) onRequest(h *host, cmd []string) redistest.Action {
 	if redistest.SendsScript(":notes")(cmd) {
 		s.noted.Store(cmd[3], true)
 	}
+	s.noteLateWrite(cmd)
 	if !s.troubled.Load() || !redistest.SendsScript()(cmd) {
 		return redistest.Pass()
 	}
@@ -208,6 +211,20 @@ func (s *storm) onRequest(h *host, cmd []string) redistest.Action {
 		return fixture.Faults[s.draw(len(fixture.Faults))].Action(late)
 	}
 	return redistest.Pass()
+}
+
+// noteLateWrite finds the records whose SET has waited behind a late request, while the client has
+// sent the DEL on a new connection. Such a record stays until it expires.
+func (s *storm) noteLateWrite(cmd []string) {
+	switch cmd[0] {
+	case "DEL":
+		s.deleted.Store(cmd[1], true)
+		s.revived.Delete(cmd[1])
+	case "SET":
+		if _, deleted := s.deleted.Load(cmd[1]); deleted {
+			s.revived.Store(cmd[1], true)
+		}
+	}
 }
 
 func (s *storm) runsOf(due time.Time) []entry {
@@ -296,7 +313,8 @@ func (s *storm) requireNothingLeft() {
 	time.Sleep(11 * time.Minute)
 	for _, e := range s.server.Snapshot(s.t).Entries {
 		crashed := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.hasCrashedOwnerOf(e.Key) })
-		require.True(s.t, e.IsRecord() && crashed, "%s stays behind", e.Key)
+		_, revived := s.revived.Load(e.Key)
+		require.True(s.t, e.IsRecord() && (crashed || revived), "%s stays behind", e.Key)
 	}
 	time.Sleep(10 * time.Minute) // after a crash, the record of a holder outlasts its lock
 	require.Empty(s.t, s.server.InMemory().Keys())
