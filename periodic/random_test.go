@@ -73,8 +73,7 @@ type storm struct {
 	troubled atomic.Bool
 	faults   sync.WaitGroup
 	noted    sync.Map // the keys for which a script has named the notes: a process has asked for that mark
-	deleted  sync.Map // the keys for which a DEL has arrived
-	revived  sync.Map // the keys whose latest request is a SET that has arrived after a DEL
+	deleted  sync.Map // for each key that has had a DEL, the name of the latest write: DEL or SET
 
 	dice   sync.Mutex // guards random
 	random *rand.Rand
@@ -213,17 +212,15 @@ func (s *storm) onRequest(h *host, cmd []string) redistest.Action {
 	return redistest.Pass()
 }
 
-// noteLateWrite finds the records whose SET has waited behind a late request, while the client has
-// sent the DEL on a new connection. Such a record stays until it expires.
+// noteLateWrite notes each SET that arrives after a DEL of its key. That happens if the SET is
+// stuck behind a late request, and the DEL uses a new connection. The record stays until it
+// expires.
 func (s *storm) noteLateWrite(cmd []string) {
 	switch cmd[0] {
 	case "DEL":
-		s.deleted.Store(cmd[1], true)
-		s.revived.Delete(cmd[1])
+		s.deleted.Store(cmd[1], "DEL")
 	case "SET":
-		if _, deleted := s.deleted.Load(cmd[1]); deleted {
-			s.revived.Store(cmd[1], true)
-		}
+		s.deleted.CompareAndSwap(cmd[1], "DEL", "SET")
 	}
 }
 
@@ -313,8 +310,8 @@ func (s *storm) requireNothingLeft() {
 	time.Sleep(11 * time.Minute)
 	for _, e := range s.server.Snapshot(s.t).Entries {
 		crashed := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.hasCrashedOwnerOf(e.Key) })
-		_, revived := s.revived.Load(e.Key)
-		require.True(s.t, e.IsRecord() && (crashed || revived), "%s stays behind", e.Key)
+		lastWrite, _ := s.deleted.Load(e.Key)
+		require.True(s.t, e.IsRecord() && (crashed || lastWrite == "SET"), "%s stays behind", e.Key)
 	}
 	time.Sleep(10 * time.Minute) // after a crash, the record of a holder outlasts its lock
 	require.Empty(s.t, s.server.InMemory().Keys())

@@ -68,7 +68,9 @@ func simulateGate(seed uint64, counted bool, losses ...string) outcome {
 		c.CheckLockSyncedSlaves, c.TokenIdleAfter = synced, idle
 	}
 	var counter gated.Counter
-	var raiseCounter atomic.Bool // a worker must leave that to the driver, because a write plans events
+	// A write to a master schedules replication events, which only the driver may do. So a worker
+	// only asks for the write.
+	var raiseCounter atomic.Bool
 	part := repeats(func(w *worker, ctx context.Context) {
 		raiseCounter.Store(counted)
 		w.updateBehindGate(ctx, &counter)
