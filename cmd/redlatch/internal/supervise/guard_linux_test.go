@@ -19,7 +19,7 @@ func TestGuardSparesARunThatWasStoppedWhileItPassedOnTheMark(t *testing.T) {
 		require.NoError(t, cmd.Start())
 		return cmd
 	}
-	// A process that already has a SIGKILL ignores the SIGTERM.
+	// The exit code shows which signal came first: the guard's SIGKILL, or this SIGTERM.
 	terminate := func(cmd *exec.Cmd) int {
 		require.NoError(t, cmd.Process.Signal(syscall.SIGTERM))
 		require.Error(t, cmd.Wait())
@@ -29,7 +29,7 @@ func TestGuardSparesARunThatWasStoppedWhileItPassedOnTheMark(t *testing.T) {
 	session, err := unix.Getsid(0)
 	require.NoError(t, err)
 
-	// At that moment, the guard has not been told the command's id.
+	// A run that is still starting the command has not told the guard the command's id.
 	order{Run: id(tool.Process.Pid), Session: id(session)}.killJob(m, "sleep")
 
 	require.Equal(t, 128+int(syscall.SIGKILL), terminate(job))
