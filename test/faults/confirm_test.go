@@ -54,8 +54,9 @@ func TestConfirmation_ShowsThatALongLeaseWasDeleted(t *testing.T) {
 		fixed := r.Take(newLock(r.Client, "fixed"), forAnHour)
 		extended := r.Take(newLock(r.Client, "extended"))
 		require.NoError(t, extended.Extend(t.Context(), time.Hour))
-		// These two holders drop their Hold.
+		// These holders drop their Hold.
 		ctx := r.Take(newLock(r.Client, "context"), forAnHour).Context()
+		done := r.Take(newLock(r.Client, "done"), forAnHour).Context().Done()
 		lost := r.Take(newLock(r.Client, "channel"), forAnHour).Lost()
 		time.Sleep(confirmNotice)
 		runtime.GC()
@@ -64,10 +65,12 @@ func TestConfirmation_ShowsThatALongLeaseWasDeleted(t *testing.T) {
 		require.ErrorIs(t, fixed.Err(), redlatch.ErrLost)
 		require.ErrorIs(t, extended.Err(), redlatch.ErrLost)
 		require.ErrorIs(t, context.Cause(ctx), redlatch.ErrLost)
-		select {
-		case <-lost:
-		default:
-			require.Fail(t, "Lost is still open")
+		for name, ended := range map[string]<-chan struct{}{"Done": done, "Lost": lost} {
+			select {
+			case <-ended:
+			default:
+				require.Fail(t, name+" is still open")
+			}
 		}
 	})
 }

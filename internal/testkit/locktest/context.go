@@ -53,6 +53,19 @@ var contextPromises = []promise{
 }
 
 var timedContextPromises = []promise{
+	{"HoldOfFindsTheInnermostHoldOfAContext", nil, func(s *suite) {
+		p := s.process()
+		s.NoError(redlatch.Run(context.Background(), s.lock(p), func(ctx context.Context) error {
+			outer := redlatch.HoldOf(ctx)
+			inner := s.TakeAs(ctx, s.wiring.New(p, "another"))
+			derived, cancel := context.WithCancel(inner.Context())
+			defer cancel()
+			s.Same(inner, redlatch.HoldOf(derived))
+			s.Release(inner)
+			s.Same(outer, redlatch.HoldOf(ctx))
+			return redlatch.HoldOf(ctx).Err()
+		}))
+	}},
 	{"CauseTellsReleaseLossAndCloseApart", nil, func(s *suite) {
 		p := s.process()
 		released := s.Take(s.lock(p))
