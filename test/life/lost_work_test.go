@@ -142,3 +142,24 @@ func TestOtherErrorsOfLostWorkKeepTheirText(t *testing.T) {
 		require.Regexp(t, "^context canceled\nredlatch: unlock ", err.Error())
 	})
 }
+
+func TestLossIsToldOnceWithTheNameOfTheLostLock(t *testing.T) {
+	withLostWork(t, func(t *testing.T, w lostWork) {
+		healthy := rlock.New(redlatchtest.New(t).Client(), "stock")
+		for _, work := range []func(context.Context) error{
+			context.Cause,
+			func(ctx context.Context) error { return redlatch.Run(ctx, healthy, untilDone) },
+		} {
+			err := w.call(t.Context(), func(ctx context.Context) error {
+				w.server.Lose()
+				<-ctx.Done()
+				err := work(ctx)
+				require.ErrorContains(t, err, `hold "order:1`)
+				return err
+			})
+			require.ErrorIs(t, err, redlatch.ErrLost)
+			require.ErrorContains(t, err, `"order:1`)
+			require.NotContains(t, err.Error(), "\n")
+		}
+	})
+}
