@@ -10,6 +10,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/multilock"
 	"github.com/redlatch/redlatch/rwlock"
 )
 
@@ -66,4 +67,33 @@ func TestOnlyAnExtendThatShortensWakesTheWaiters(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestExtendLeavesTheLongerLeaseOfBothSides(t *testing.T) {
+	fixture.Virtual(t, func(t *testing.T) {
+		_, client := fixture.StartServer(t)
+		lock := rwlock.New(client, "prices")
+		hasTTL := func(want time.Duration) {
+			t.Helper()
+			ttl, err := lock.Write().RemainingTTL(t.Context())
+			require.NoError(t, err)
+			require.InDelta(t, want.Seconds(), ttl.Seconds(), 0.1)
+		}
+		for _, leases := range [][2]time.Duration{{time.Minute, 2 * time.Minute}, {2 * time.Minute, time.Minute}} {
+			writing := fixture.Take(t, lock.Write(), redlatch.WithLease(time.Hour))
+			reading := fixture.TakeAs(t, writing.Context(), lock.Read(), redlatch.WithLease(time.Hour))
+			require.NoError(t, writing.Extend(t.Context(), leases[0]))
+			hasTTL(time.Hour)
+			require.NoError(t, reading.Extend(t.Context(), leases[1]))
+			hasTTL(2 * time.Minute)
+			fixture.Release(t, reading)
+			fixture.Release(t, writing)
+		}
+		for range 20 { // a multi-lock extends its members in any order
+			both := fixture.Take(t, multilock.New(lock.Read(), lock.Write()), redlatch.WithLease(time.Hour))
+			require.NoError(t, both.Extend(t.Context(), time.Minute))
+			hasTTL(time.Minute)
+			fixture.Release(t, both)
+		}
+	})
 }
