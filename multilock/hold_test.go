@@ -184,7 +184,6 @@ func TestContextOfTheHoldEntersEachMemberAndTheWhole(t *testing.T) {
 	fixture.RequireNothingLeft(t, one, two)
 }
 
-// The members that the caller has already are entered last.
 func TestHoldAroundACallKeepsItsLeaseWhileTheCallWaits(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
@@ -197,7 +196,8 @@ func TestHoldAroundACallKeepsItsLeaseWhileTheCallWaits(t *testing.T) {
 		require.Greater(t, time.Until(outer.ValidUntil()), 50*time.Minute)
 		fixture.Release(t, rival)
 		inner := fixture.TakeAs(t, outer.Context(), l, redlatch.WithLease(time.Minute))
-		fixture.RequireLease(t, server, "a", time.Minute)
+		fixture.RequireLease(t, server, "b", time.Minute)
+		require.Greater(t, time.Until(outer.ValidUntil()), 50*time.Minute)
 		fixture.Release(t, inner, outer)
 		fixture.RequireNothingLeft(t, server)
 	})

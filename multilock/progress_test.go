@@ -98,7 +98,7 @@ func TestFirstLeaseStaysShortAfterALongWait(t *testing.T) {
 			longest = max(longest, ttl)
 		}})
 		fixture.Release(t, fixture.Take(t, multilock.New(members...), redlatch.WithLease(2*time.Second)))
-		require.InDelta(t, 6, longest.Seconds(), 0.1)
+		require.InDelta(t, 6.75, longest.Seconds(), 0.85, "6 s, and a random addition of up to a quarter")
 	})
 }
 

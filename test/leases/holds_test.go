@@ -13,6 +13,9 @@ import (
 
 // This file has the calls that take, extend and release holds, and tells the model of each.
 
+// provisionalLease is the least lease with which a waiting multi-lock first takes its members.
+const provisionalLease = 3 * time.Second
+
 // add records a new hold of o, or of a new owner if o is nil.
 func (s *sequence) add(o *owner, c call, e entry, got *redlatch.Hold) *hold {
 	if o == nil {
@@ -31,6 +34,7 @@ func (s *sequence) add(o *owner, c call, e entry, got *redlatch.Hold) *hold {
 		o.readsUntil = latest(o.readsUntil, h.own.most)
 	} else {
 		o.enter(c, s.reentry, e.terms)
+		o.ends[h.number] = c.lease(max(e.first(), e.minHold))
 		s.minHold = longer(s.minHold, o.minHold)
 	}
 	h.missing = s.missing(h.claim)
@@ -153,14 +157,19 @@ func (s *sequence) callUnder(h *hold, lease time.Duration, what string, f func(c
 func (s *sequence) reenter(outer *hold, e entry) (inner *hold) {
 	o := outer.owner
 	l, options := s.locker(e)
+	isProvisional := false
 	if !s.hasFaults && s.chance(2) { // a multi-lock that fails would leave its provisional lease
 		options = append(options, redlatch.WithWait(tooShort))
+		isProvisional = s.isMulti() && e.lease > 0
 	}
 	var got *redlatch.Hold
 	c := s.callUnder(outer, e.first(), fmt.Sprintf("TryLock %v under hold %d", e, outer.number), func(ctx context.Context) (err error) {
 		got, err = l.TryLock(ctx, options...)
 		return err
 	})
+	if isProvisional { // that lease prolongs the holds around the call like any other
+		o.maybe(func() { o.prolong(c.lease(provisionalLease)) })
+	}
 	switch { // a release may have undone a grant
 	case c.disturbed && e.reads:
 		o.readsUntil = latest(o.readsUntil, c.lease(e.first()).most)
@@ -232,9 +241,9 @@ func (s *sequence) applyExtend(h *hold, c call, lease time.Duration, extended bo
 	case h.reads:
 		h.own = either(h.own, c.lease(lease))
 	case extended:
-		o.extend(c, lease)
+		o.extend(c, h, lease)
 	default:
-		o.maybe(func() { o.extend(c, lease) })
+		o.maybe(func() { o.extend(c, h, lease) })
 	}
 	if h.reads {
 		o.readsUntil = latest(o.readsUntil, h.own.most)

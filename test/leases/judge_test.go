@@ -54,6 +54,9 @@ func (s *sequence) look() {
 	for _, h := range s.holds() {
 		h.owner.renewedUntil = latest(h.owner.renewedUntil, h.renewableUntil(time.Now()))
 		h.owner.checked = h.owner.checked || h.Err() != nil
+		if !h.ended && h.Err() != nil {
+			h.owner.expire(call{began: time.Now(), ended: time.Now().Add(lag), trust: s.leastTrust}, h, s.reentry)
+		}
 		s.judgeTrust(h)
 	}
 }
@@ -108,12 +111,13 @@ func (s *sequence) judgeHold(h *hold) {
 	}
 	p = longer(p, s.renewals(h))
 	valid, ends := h.ValidUntil(), s.ends(h.claim)
-	s.judgeLeast(h.describe("ValidUntil"), valid, p.valid)
+	own := h.ownEnd()
+	s.judgeLeast(h.describe("ValidUntil"), valid, earliest(p.valid, own.least))
 	if valid.IsZero() {
 		return
 	}
 	s.judgeLeast(h.describe("the server's lease"), ends[s.spare], p.least)
-	s.judgeMost(h.describe("ValidUntil"), valid, p.most)
+	s.judgeMost(h.describe("ValidUntil"), valid, earliest(p.most, own.most))
 	if s.outages && !s.hasFaults && !h.watched && s.missing(h.claim) < h.missing {
 		s.fail("hold %d has a fixed lease, and has taken a member later", h.number)
 	}

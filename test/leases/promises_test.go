@@ -2,6 +2,7 @@ package leases_test
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -66,8 +67,6 @@ func (t terms) first() time.Duration {
 	return cmp.Or(t.lease, min(cmp.Or(t.maxHold, watchdog), watchdog))
 }
 
-func (t terms) choosesLease() bool { return t.lease > 0 || t.maxHold > 0 }
-
 // hold is a hold with what was promised for it.
 type hold struct {
 	*redlatch.Hold
@@ -78,6 +77,7 @@ type hold struct {
 	missing int     // how many members it lacked at first
 	limit   promise // when its MaxHold stops the watchdog; zero without a MaxHold
 	own     promise // the lease of a read hold; exclusive holds share that of their owner
+	ended   bool    // the model knows that the hold is lost
 	// fixed is true if WithLease or Extend has given the hold a lease that re-entries must keep.
 	// mayBeFixed is also true after a failed Extend.
 	fixed, mayBeFixed bool
@@ -105,10 +105,11 @@ type owner struct {
 // exclusive is what an owner's exclusive holds share.
 type exclusive struct {
 	lease   promise
-	chosen  promise // the last lease that a caller has chosen
 	minHold promise
-	// restarts has the lease that a release starts anew, or 0 if a release keeps the chosen lease.
-	// After a disturbed call it has each possibility.
+	// ends has each hold's own lease, which the calls inside that hold can only prolong.
+	ends map[int]promise
+	// restarts has the lease that a release starts anew. After a disturbed call it has each
+	// possibility.
 	restarts []time.Duration
 }
 
@@ -136,7 +137,7 @@ func (o *owner) enter(c call, rule reentry, t terms) {
 	next := own
 	switch before := o.promised(false); {
 	case !o.has(false):
-		o.exclusive = exclusive{}
+		o.exclusive = exclusive{ends: make(map[int]promise)}
 	case rule == adds: // to the time that is left, which for the client is the validity
 		next = c.lease(max(before.valid.Sub(c.began), 0) + t.first())
 		next.most = latest(before.most, o.promised(true).most, c.ended).Add(t.first())
@@ -148,73 +149,117 @@ func (o *owner) enter(c call, rule reentry, t terms) {
 		minHold.least = minHold.least.Add(c.delay) // it counts from the server's grant
 		o.minHold = longer(o.minHold, minHold)
 	}
-	if !t.choosesLease() {
-		o.lease = longer(next, c.rest(o.kept()))
-		o.restarts = []time.Duration{0}
-		return
-	}
-	o.lease = next
-	o.chosen = promise{least: latest(own.least, next.valid), most: latest(next.most, o.minHold.most)}
+	o.lease = longer(next, o.kept(c, o.holds))
+	o.prolong(c.lease(max(t.first(), t.minHold)))
 	o.restarts = []time.Duration{t.first()}
 }
 
-// kept is the chosen lease for as long as a hold relies on it.
-func (o *owner) kept() (p promise) {
-	for _, h := range o.holds {
-		if h.fixed && !h.reads && !h.expired {
-			p.least = o.chosen.least
+// kept is the lease that a call must leave to the exclusive holds among the given ones.
+func (o *owner) kept(c call, holds []*hold) (p promise) {
+	for _, h := range holds {
+		if h.reads {
+			continue
 		}
-		if h.mayBeFixed && !h.reads {
-			p.most = o.chosen.most
+		if h.fixed && !h.expired && !h.ended {
+			p = longer(p, c.rest(promise{least: o.ends[h.number].least}))
+		}
+		if h.mayBeFixed {
+			p.most = latest(p.most, o.ends[h.number].most)
+		}
+		if h.watched {
+			p.most = latest(p.most, c.ended.Add(watchdog))
+		}
+		if h.watchedUntil() == never && !h.mayBeFixed && !h.expired && !h.ended {
+			p = longer(p, c.lease(watchdog))
 		}
 	}
 	return p
 }
 
-// extend applies an Extend of an exclusive hold.
-func (o *owner) extend(c call, lease time.Duration) {
-	o.lease = c.lease(lease)
-	o.chosen = promise{least: o.lease.least, most: latest(o.lease.most, o.minHold.most)}
+// prolong lets the own lease of each exclusive hold last at least as long as p.
+func (o *owner) prolong(p promise) {
+	for _, h := range o.holds {
+		o.ends[h.number] = longer(o.ends[h.number], p)
+	}
+}
+
+// extend applies an Extend of an exclusive hold, which replaces the leases inside that hold.
+func (o *owner) extend(c call, h *hold, lease time.Duration) {
+	around := h.earlier()
+	o.lease = longer(c.lease(lease), o.kept(c, around))
+	for _, inside := range o.holds[len(around):] {
+		delete(o.ends, inside.number)
+	}
+	o.prolong(c.lease(lease))
 	o.restarts = []time.Duration{lease}
 }
 
 // release applies a release that leaves exclusive holds. The released hold has left o.holds.
 func (o *owner) release(c call, rule reentry) {
-	before := *o
-	for i, restart := range o.restarts {
-		lease, chosen := c.lease(restart), c.lease(restart)
-		if restart == 0 {
-			lease, chosen = longer(c.lease(watchdog), c.rest(before.kept())), before.chosen
-		}
-		if i > 0 {
-			lease, chosen = either(lease, o.lease), either(chosen, o.chosen)
-		}
-		o.lease, o.chosen = lease, chosen
+	restarted := c.lease(o.restarts[0])
+	for _, restart := range o.restarts {
+		restarted = either(restarted, c.lease(restart))
 	}
+	next := longer(restarted, o.kept(c, o.holds))
 	if rule == keepsLongest {
-		o.lease = longer(o.lease, before.lease)
+		next = longer(next, o.lease)
 	}
+	o.lease = next
+	o.prolong(restarted)
+}
+
+// expire applies the loss of a hold. If that hold was nested, the client releases it, and starts
+// no lease anew.
+func (o *owner) expire(c call, h *hold, rule reentry) {
+	h.ended = true
+	if !h.reads {
+		o.maybe(func() {
+			o.restarts = []time.Duration{rounding}
+			o.release(c, rule)
+		})
+	}
+}
+
+// ownEnd returns when a hold inside an exclusive hold ends by itself: with its own fixed lease, or
+// with that of a later hold on its side.
+func (h *hold) ownEnd() (p promise) {
+	isWriter := func(other *hold) bool { return !other.reads && !other.ended }
+	forever := promise{never, never, never}
+	if !slices.ContainsFunc(h.earlier(), isWriter) {
+		return forever
+	}
+	for _, later := range h.owner.holds[len(h.earlier()):] {
+		switch {
+		case later.reads != h.reads:
+		case later.watched:
+			return forever
+		case later.reads:
+			p = longer(p, promise{least: later.own.least, most: never})
+		default:
+			p = longer(p, h.owner.ends[later.number])
+		}
+	}
+	return p
 }
 
 // shortestRestart returns the shortest lease that a release can set.
 func (o *owner) shortestRestart() time.Duration {
-	shortest := watchdog
-	for _, restart := range o.restarts {
-		shortest = min(shortest, cmp.Or(restart, watchdog))
-	}
-	return shortest
+	return slices.Min(append([]time.Duration{watchdog}, o.restarts...))
 }
 
 // maybe applies a change that may or may not have happened.
 func (o *owner) maybe(change func()) {
 	before := o.exclusive
+	o.ends = maps.Clone(o.ends)
 	change()
+	for number, end := range before.ends {
+		o.ends[number] = either(end, o.ends[number])
+	}
 	restarts := slices.Concat(before.restarts, o.restarts)
 	slices.Sort(restarts)
-	o.exclusive = exclusive{
-		lease: either(before.lease, o.lease), chosen: either(before.chosen, o.chosen),
-		minHold: either(before.minHold, o.minHold), restarts: slices.Compact(restarts),
-	}
+	o.lease = either(before.lease, o.lease)
+	o.minHold = either(before.minHold, o.minHold)
+	o.restarts = slices.Compact(restarts)
 }
 
 // leaseSet records that a call has set the lease of the read holds, or of the exclusive holds. The

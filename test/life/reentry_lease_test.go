@@ -122,7 +122,7 @@ func TestReentryKeepsTheLeaseOfAResumedTicket(t *testing.T) {
 	})
 }
 
-// The second lease moves the end twice: a write lock adds it, and its release starts it anew.
+// The release of the second lease starts it anew.
 func TestReentryKeepsTheEndThatASecondLeaseHasSet(t *testing.T) {
 	t.Parallel()
 	eachExclusiveLock(t, func(t *testing.T, l leasedLock) {
@@ -132,27 +132,24 @@ func TestReentryKeepsTheEndThatASecondLeaseHasSet(t *testing.T) {
 		fixture.Release(t, second)
 		l.reenter(outer)
 		l.requireLeft(outer, chosenLease)
-
-		second = fixture.TakeAs(t, outer.Context(), l, redlatch.WithLease(time.Minute))
-		before := l.ttl()
-		l.reenter(second)
-		require.InEpsilon(t, before.Seconds(), l.ttl().Seconds(), 0.02)
 	})
 }
 
-func TestReentryWithItsOwnLeaseOrLimitReplacesTheLease(t *testing.T) {
+func TestReentryWithItsOwnLeaseOrLimitKeepsTheLeaseAroundIt(t *testing.T) {
 	t.Parallel()
 	eachExclusiveLock(t, func(t *testing.T, l leasedLock) {
-		for want, own := range map[time.Duration]redlatch.AcquireOption{
-			5 * time.Second:  redlatch.WithLease(5 * time.Second),
-			20 * time.Second: redlatch.WithMaxHold(20 * time.Second),
-			30 * time.Second: redlatch.WithMaxHold(time.Hour),
+		for _, own := range []redlatch.AcquireOption{
+			redlatch.WithLease(5 * time.Second), redlatch.WithMaxHold(20 * time.Second), redlatch.WithMaxHold(time.Hour),
 		} {
 			outer := fixture.Take(t, l, redlatch.WithLease(chosenLease))
+			time.Sleep(time.Minute)
 			l.reenter(outer, own)
-			l.requireLeft(outer, want)
-			l.reenter(outer)
-			l.requireLeft(outer, max(want, l.defaultLease))
+			l.requireLeft(outer, chosenLease-time.Minute)
+			fixture.Release(t, outer)
+
+			outer = fixture.Take(t, l)
+			l.reenter(outer, own)
+			require.GreaterOrEqual(t, l.ttl(), l.defaultLease-time.Second)
 			fixture.Release(t, outer)
 		}
 	})

@@ -3,6 +3,7 @@ package siblings
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -60,8 +61,9 @@ func TestOneOfTheSiblingsSingleAttemptsWins(t *testing.T) {
 	})
 }
 
-// eachShape runs test for each way to combine three locks, and for each of them as the busy member.
-func eachShape(t *testing.T, test func(w world, all, busy redlatch.Locker)) {
+// eachShape runs test for each way to combine three locks, and for the first and the last of them
+// as the busy member. For a RedLock, the middle one is busy too.
+func eachShape(t *testing.T, test func(w world, all, busy, free redlatch.Locker)) {
 	type locker = redlatch.Locker
 	with := func(l locker) locker { return redlatch.With(l, redlatch.WithNote("note")) }
 	for name, combine := range map[string]func(a, b, c locker) locker{
@@ -78,7 +80,11 @@ func eachShape(t *testing.T, test func(w world, all, busy redlatch.Locker)) {
 			t.Run(fmt.Sprint(name, "/", busy), func(t *testing.T) {
 				inWorld(t, func(w world) {
 					m := []locker{w.lock("a"), w.lock("b"), w.lock("c")}
-					test(w, combine(m[0], m[1], m[2]), m[busy])
+					taken := m[busy]
+					if strings.HasPrefix(name, "red") {
+						taken = multilock.New(taken, m[1])
+					}
+					test(w, combine(m[0], m[1], m[2]), taken, m[2-busy])
 				})
 			})
 		}
@@ -86,7 +92,7 @@ func eachShape(t *testing.T, test func(w world, all, busy redlatch.Locker)) {
 }
 
 func TestRefusedSiblingKeepsTheOuterLease(t *testing.T) {
-	eachShape(t, func(w world, all, busy redlatch.Locker) {
+	eachShape(t, func(w world, all, busy, _ redlatch.Locker) {
 		long := redlatch.WithLease(10 * time.Minute)
 		outer := fixture.Take(w, all, long)
 		fixture.StartAs(w, outer.Context(), busy, long).Succeeds()
@@ -99,18 +105,15 @@ func TestRefusedSiblingKeepsTheOuterLease(t *testing.T) {
 }
 
 func TestWaitingSiblingKeepsTheOuterLeaseAndBlocksNobody(t *testing.T) {
-	eachShape(t, func(w world, all, busy redlatch.Locker) {
+	eachShape(t, func(w world, all, busy, free redlatch.Locker) {
 		long := redlatch.WithLease(10 * time.Minute)
 		outer := fixture.Take(w, all, long)
 		inner := fixture.StartAs(w, outer.Context(), busy, long).Succeeds()
-		scripts := countScripts(w.relay)
 		waiter := fixture.StartAs(w, outer.Context(), all, redlatch.WithLease(5*time.Second))
-		time.Sleep(4 * time.Second)
-		assert.Zero(w, scripts.Load())
-		time.Sleep(20 * time.Second)
+		time.Sleep(24 * time.Second)
 		waiter.Waits()
 		require.NoError(w, outer.Err())
-		require.NoError(w, redlatch.Run(outer.Context(), w.lock("b"), nothing, redlatch.WithWait(0), long))
+		require.NoError(w, redlatch.Run(outer.Context(), free, nothing, redlatch.WithWait(100*ms), long))
 		fixture.Release(w, inner)
 		fixture.Release(w, waiter.Succeeds(), outer)
 	})
@@ -235,27 +238,25 @@ func TestMultiLockWaitsForASiblingThatRevivesTheOwner(t *testing.T) {
 	}
 }
 
-// The outer hold takes its missing member later. The re-entry does so too, unless it has a lease.
+// The outer hold takes its missing member later, and so does the re-entry.
 func TestRedLockKeepsSiblingsFromAMemberThatItTakesLater(t *testing.T) {
-	for holds, opts := range map[int][]redlatch.AcquireOption{1: {redlatch.WithLease(time.Minute)}, 2: nil} {
-		inWorld(t, func(w world) {
-			late := rlock.New(w.client, "c")
-			lock := multilock.NewRed(w.lock("a"), w.lock("b"), late)
-			stranger := fixture.Take(w, rlock.New(open(w.T, config.Single(w.server.URL())), "c"))
-			outer := fixture.Take(w, lock)
-			inner := fixture.StartAs(w, outer.Context(), lock, opts...).Succeeds()
-			fixture.Release(w, stranger)
-			time.Sleep(5 * time.Second)
-			count, err := late.HoldCount(bg, outer.Owner())
-			require.NoError(w, err)
-			require.Equal(w, holds, count)
+	inWorld(t, func(w world) {
+		late := rlock.New(w.client, "c")
+		lock := multilock.NewRed(w.lock("a"), w.lock("b"), late)
+		stranger := fixture.Take(w, rlock.New(open(w.T, config.Single(w.server.URL())), "c"))
+		outer := fixture.Take(w, lock)
+		inner := fixture.StartAs(w, outer.Context(), lock).Succeeds()
+		fixture.Release(w, stranger)
+		time.Sleep(5 * time.Second)
+		count, err := late.HoldCount(bg, outer.Owner())
+		require.NoError(w, err)
+		require.Equal(w, 2, count)
 
-			sibling := fixture.StartAs(w, outer.Context(), late)
-			fixture.Release(w, reenterElsewhere(w, inner.Context(), late))
-			time.Sleep(time.Second)
-			sibling.Waits()
-			fixture.Release(w, inner)
-			fixture.Release(w, sibling.Succeeds(), outer)
-		})
-	}
+		sibling := fixture.StartAs(w, outer.Context(), late)
+		fixture.Release(w, reenterElsewhere(w, inner.Context(), late))
+		time.Sleep(time.Second)
+		sibling.Waits()
+		fixture.Release(w, inner)
+		fixture.Release(w, sibling.Succeeds(), outer)
+	})
 }

@@ -225,18 +225,19 @@ var reentryPromises = []promise{
 }
 
 var timedReentryPromises = []promise{
-	{"WatchdogRenewsAnInnerLease", both(reentrant, exclusive), func(s *suite) {
+	{"InnerLeaseEndsUnderARenewedHold", both(reentrant, exclusive), func(s *suite) {
 		seen := make(fixture.Events, 100)
 		here, there := s.observed(seen, fixture.Watchdog(s.lively())), s.process()
 		outer := s.Take(s.lock(here))
 		inner := s.TakeAs(outer.Context(), s.lock(here), redlatch.WithLease(s.lively()))
+		fixture.Within(s.T, inner.Lost(), "the end of the inner lease")
 		for range 4 {
 			seen.Await(s.T, redlatch.EventRenewed)
 		}
+		s.ErrorIs(inner.Unlock(context.Background()), redlatch.ErrLost)
 		s.NoError(outer.Err())
-		s.NoError(inner.Err())
 		s.IsHeld(s.rival(there))
-		s.Release(inner, outer)
+		s.Release(outer)
 	}},
 }
 
