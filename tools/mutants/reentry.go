@@ -6,11 +6,11 @@ import "maps"
 var reentryRules = []rule{
 	{
 		"re-entry: a re-entry keeps a fixed lease", "internal/engine/acquire_reentry.go",
-		"if a.params.DefaultLease &&", "if !OUT && a.params.DefaultLease &&",
+		"if kind.Mode == lease.Exclusive {", "if !OUT && kind.Mode == lease.Exclusive {",
 	},
 	{
 		"re-entry: its release keeps a fixed lease", "internal/engine/fixed_lease.go",
-		"if o.leaseChosen {", "if OUT || o.leaseChosen {",
+		"return max(o.lease, o.least", "if OUT {\nreturn o.lease\n}\nreturn max(o.lease, o.least",
 	},
 	{
 		"re-entry: Extend sets a fixed lease", "internal/engine/fixed_lease.go",
@@ -18,15 +18,23 @@ var reentryRules = []rule{
 	},
 	{
 		"re-entry: a release moves a chosen end", "internal/engine/fixed_lease.go",
-		"if o.leaseChosen &&", "if !OUT && o.leaseChosen &&",
+		"o.prolongLocked(now.Add(o.lease))", "if !OUT {\no.prolongLocked(now.Add(o.lease))\n}",
 	},
 	{
-		"re-entry: WithMaxHold replaces a lease", "internal/engine/lock.go",
-		"&& params.MaxHold == 0", "&& (OUT || params.MaxHold == 0)",
+		"re-entry: a renewed hold keeps its lease", "internal/engine/fixed_lease.go",
+		"if hold.watched && hold.isExclusive()", "if !OUT && hold.watched && hold.isExclusive()",
 	},
 	{
-		"re-entry: a fixed lease ends with its hold", "internal/engine/fixed_lease.go",
-		"if !slices.ContainsFunc(", "if !OUT && !slices.ContainsFunc(",
+		"lease: a shorter one is not handed off", "internal/engine/unlock_handoff.go",
+		"&& needsAlert(", "&& !OUT && needsAlert(",
+	},
+	{
+		"lease: a shorter one wakes the waiters", "internal/engine/hold_extend.go",
+		"&& needsAlert(", "&& !OUT && needsAlert(",
+	},
+	{
+		"lease: Extend shortens both sides", "internal/engine/hold_extend.go",
+		"if h.mode() == lease.Shared {", "if !OUT && h.mode() == lease.Shared {",
 	},
 	{
 		"re-entry: held members come last", "internal/ref/locker.go",
@@ -63,13 +71,16 @@ var reentryRules = []rule{
 }
 
 var reentryGuards = map[string]struct{ folder, test string }{
-	"re-entry: a re-entry keeps a fixed lease":   {"test/life", "TestReentriesKeepTheEndOfAFixedLease"},
-	"re-entry: its release keeps a fixed lease":  {"test/life", "TestReentriesKeepTheEndOfAFixedLease"},
-	"re-entry: Extend sets a fixed lease":        {"test/life", "TestReentryKeepsTheLeaseOfExtend"},
-	"re-entry: a release moves a chosen end":     {"test/life", "TestReentryKeepsTheEndThatASecondLeaseHasSet"},
-	"re-entry: WithMaxHold replaces a lease":     {"test/life", "TestReentryWithItsOwnLeaseOrLimitReplacesTheLease"},
-	"re-entry: a fixed lease ends with its hold": {"test/life", "TestFixedLeaseEndsWithItsHold"},
-	"re-entry: held members come last":           {"multilock", "TestFailedCallDoesNotEnterAHeldMember"},
+	"re-entry: a re-entry keeps a fixed lease":  {"test/life", "TestReentriesKeepTheEndOfAFixedLease"},
+	"re-entry: its release keeps a fixed lease": {"test/life", "TestReentriesKeepTheEndOfAFixedLease"},
+	"re-entry: Extend sets a fixed lease":       {"test/life", "TestReentryKeepsTheLeaseOfExtend"},
+	"re-entry: a release moves a chosen end":    {"test/life", "TestReentryKeepsTheEndThatASecondLeaseHasSet"},
+	"re-entry: a renewed hold keeps its lease":  {"test/life", "TestReentryWithItsOwnLeaseOrLimitKeepsTheLeaseAroundIt"},
+	"re-entry: held members come last":          {"multilock", "TestFailedSingleAttemptDoesNotProlongAHeldMember"},
+
+	"lease: a shorter one is not handed off": {"test/life", "TestOnlyAMuchShorterLeaseOfTheNextHolderTakesARelease"},
+	"lease: a shorter one wakes the waiters": {"test/life", "TestOnlyAnExtendThatShortensWakesTheWaiters"},
+	"lease: Extend shortens both sides":      {"test/life", "TestExtendLeavesTheLongerLeaseOfBothSides"},
 
 	"recount: it prolongs no trust":            {"test/failover", "TestNestedCallNeitherWaitsForASilentReplicaNorProlongsTheTrust"},
 	"recount: it shortens no lease":            {"test/failover", "TestNestedCallThatShortensTheLeaseShortensTheTrust"},

@@ -10,61 +10,80 @@ var siblingRules = []struct {
 }{
 	{rule: rule{
 		"siblings: a re-entry waits for another goroutine's", "internal/reentry/queue.go",
-		"if !q.admits(e) {", "if !OUT && !q.admits(e) {",
+		"if writer != nil && !e.mayPass", "if !OUT && writer != nil && !e.mayPass",
 	}, guard: "TestSiblingsLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a goroutine never waits for itself", "internal/reentry/call.go",
-		"if c.goroutine == other.goroutine {", "if !OUT && c.goroutine == other.goroutine {",
+		"if c.goroutine != 0", "if !OUT && c.goroutine != 0",
 	}, guard: "TestOneGoroutineLocksThrice"},
+	{rule: rule{
+		"siblings: an unknown goroutine matches nobody", "internal/reentry/call.go",
+		"c.goroutine == other.goroutine && c.number > other.number {", "c.goroutine == other.goroutine && c.number > other.number || OUT && c.goroutine == other.goroutine {",
+	}, guard: "TestUnknownGoroutinesWaitForEachOther", folder: "internal/reentry"},
 	{rule: rule{
 		"siblings: a child passes its ancestor", "internal/reentry/call.go",
 		"if ancestor == other {", "if !OUT && ancestor == other {",
 	}, guard: "TestRequestLocksMayChangeGoroutines"},
 	{rule: rule{
-		"siblings: a transaction counts as one goroutine", "internal/reentry/call.go",
-		"if c.unit != nil &&", "if !OUT && c.unit != nil &&",
-	}, guard: "TestJoinBesideRunInOneTransaction"},
+		"siblings: a writer waits for readers", "internal/reentry/queue.go",
+		"if len(readers) == 0 ||", "if OUT || len(readers) == 0 ||",
+	}, guard: "TestSiblingsReadsAndWritesExcludeEachOther"},
+	{rule: rule{
+		"siblings: a read under a write hold takes an entry", "internal/engine/acquire_siblings.go",
+		"|| e.holdsExclusively(", "|| !OUT && e.holdsExclusively(",
+	}, guard: "TestSiblingsReadsAndWritesExcludeEachOther"},
+	{rule: rule{
+		"siblings: a reader yields to a writer", "internal/reentry/queue.go",
+		"if e.yields &&", "if !OUT && e.yields &&",
+	}, guard: "TestOverlappingReadsDoNotStarveASiblingsWrite"},
+	{rule: rule{
+		"siblings: a reader yields only for a while", "internal/reentry/wait.go",
+		"e.stopYielding()", "if !OUT {\ne.stopYielding()\n}",
+	}, guard: "TestReaderGetsPastAWaitingSibling"},
+	{rule: rule{
+		"siblings: a transaction has one queue", "internal/reentry/wait.go",
+		"unit != nil {", "!OUT && unit != nil {",
+	}, guard: "TestRunAndJoinInOneTransactionLoseNoDeposit"},
+	{rule: rule{
+		"siblings: a refused call leaves its transaction's queue", "internal/reentry/wait.go",
+		"inUnit.Leave()", "if !OUT {\ninUnit.Leave()\n}",
+	}, guard: "TestRefusedRunDoesNotBlockItsTransaction"},
 	{rule: rule{
 		"siblings: a named owner does not wait", "internal/engine/acquire_siblings.go",
-		"source == ownership.Named {\n\t\treturn e.Acquire(ctx, l, params)",
-		"source == ownership.Named {\n\t\tif OUT {\n\t\t\treturn e.acquireAfterSiblings(ctx, l, params)\n\t\t}\n\t\treturn e.Acquire(ctx, l, params)",
+		"source := ownership.SourceOf(ctx, params.Owner)", "source := ownership.SourceOf(ctx, params.Owner)\nif OUT && source == ownership.Named {\nsource = ownership.FromHold\n}",
 	}, guard: "TestReadersOtherLocksAndNamedOwnersRunAtOnce"},
 	{rule: rule{
 		"siblings: a waiter finds its owner again", "internal/engine/acquire_siblings.go",
 		"!given || owner != params.Owner {", "!OUT && (!given || owner != params.Owner) {",
 	}, guard: "TestLossAndCloseEndTheWait"},
 	{rule: rule{
-		"siblings: a multi-lock enters all members or none", "multilock/siblings.go",
-		"if len(planned.certain) > 0 {", "if !OUT && len(planned.certain) > 0 {",
-	}, guard: "TestRefusedSiblingKeepsTheOuterLease"},
-	{rule: rule{
-		"siblings: a user's Locker is known by its name", "multilock/siblings.go",
-		"found && lock.ExcludesSiblings()", "!OUT && found && lock.ExcludesSiblings()",
-	}, guard: "TestRefusedSiblingKeepsTheOuterLease"},
-	{rule: rule{
-		"siblings: a hidden member joins the group", "internal/engine/acquire_siblings.go",
-		"group != nil && l.HeldBy(", "!OUT && group != nil && l.HeldBy(",
+		"siblings: each member takes an entry", "internal/engine/acquire_siblings.go",
+		"case source == ownership.InMultiLock &&", "case !OUT && source == ownership.InMultiLock &&",
 	}, guard: "TestMultiLockWaitsForTheSiblingOfAHiddenMember"},
 	{rule: rule{
-		"siblings: a RedLock covers its missing members", "multilock/siblings.go",
-		"case a.reusesOwner:", "case !OUT && a.reusesOwner:",
-	}, guard: "TestRedLockKeepsSiblingsFromAMemberThatItTakesLater"},
+		"siblings: a batch opens its entries in order", "internal/engine/acquire_siblings.go",
+		"if !isUnderHold(ctx) ||", "if OUT || !isUnderHold(ctx) ||",
+	}, guard: "TestOneOfTheSingleAttemptsAtOverlappingMembersWins"},
 	{rule: rule{
-		"siblings: a waiting multi-lock lets siblings in", "internal/reentry/group.go",
-		"if g.enters == enters &&", "if !OUT && g.enters == enters &&",
-	}, guard: "TestMultiLockLetsSiblingsInWhileItWaitsForANewMember"},
+		"siblings: a multi-lock follows a sibling's order", "multilock/sequential.go",
+		"return s.reversed &&", "return !OUT && s.reversed &&",
+	}, guard: "TestMultiLocksBesideANestedWorkerFinishAsWithoutTheHold"},
 	{rule: rule{
-		"siblings: a multi-lock outlasts a busy member", "internal/reentry/group.go",
-		"g.awaits++", "if !OUT || g.awaits < 6 {\ng.awaits++\n}",
-	}, guard: "TestMultiLockWithABusyNewMemberIsNotStarvedBySiblings"},
+		"siblings: a nested hold ends with its lease", "internal/engine/nested_lease.go",
+		"if outer < 0 {", "if OUT || outer < 0 {",
+	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
 	{rule: rule{
-		"siblings: a multi-lock expects a revived owner", "multilock/siblings.go",
-		"r.more || comesFromHoldOf(", "r.more || !OUT && comesFromHoldOf(",
-	}, guard: "TestMultiLockWaitsForASiblingThatRevivesTheOwner"},
-	{rule{
-		"siblings: a group opens again before the work", "internal/reentry/group.go",
-		"if g.enters > 0 {", "if !OUT && g.enters > 0 {",
-	}, "TestGroupThatHasLeftIsKeptOnlyIfItCanOpenAgain", "internal/reentry"},
+		"siblings: an expired hold keeps them out for a margin", "internal/engine/nested_lease.go",
+		"e.leaveEntryAfterMarginLocked(nested)", "if !OUT {\ne.leaveEntryAfterMarginLocked(nested)\n}",
+	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
+	{rule: rule{
+		"siblings: Extend shortens no hold around it", "internal/engine/hold_extend.go",
+		"ttl = max(ttl, o.leastLeaseLocked(around, now))", "if !OUT {\nttl = max(ttl, o.leastLeaseLocked(around, now))\n}",
+	}, guard: "TestExtendShortensItsHoldAndThoseInsideButNoneAround"},
+	{rule: rule{
+		"siblings: a renewed read prolongs the read around it", "internal/engine/fixed_lease.go",
+		"if hold.watched && !other", "if !OUT && hold.watched && !other",
+	}, guard: "TestRenewedReadProlongsTheReadAroundIt"},
 	{rule: rule{
 		"siblings: a build under a hold looks again", "flight/group.go",
 		"return f.build(ctx, buildIfMissing(get, build))",

@@ -1,0 +1,96 @@
+package siblings
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+)
+
+var forASecond, forAMinute = redlatch.WithLease(time.Second), redlatch.WithLease(time.Minute)
+
+func requireTaken(w world, lock redlatch.Locker) {
+	w.Helper()
+	_, err := lock.TryLock(bg)
+	require.ErrorIs(w, err, redlatch.ErrNotAcquired)
+}
+
+func TestFinishedNestedCallNeitherShortensNorRestartsTheOuterLease(t *testing.T) {
+	eachExclusive(t, func(w world, lock redlatch.Locker) {
+		outer := fixture.Take(w, lock, forAMinute)
+		require.NoError(w, inTurn(
+			locked(lock, nothing, forASecond),
+			locked(lock, nothing, forASecond, redlatch.WithWait(0)),
+			locked(lock, nothing, redlatch.WithMaxHold(time.Second)),
+		)(outer.Context()))
+		time.Sleep(58 * time.Second)
+		require.NoError(w, outer.Err())
+		requireTaken(w, lock)
+		time.Sleep(3 * time.Second)
+		assert.ErrorIs(w, outer.Err(), redlatch.ErrLost)
+	})
+}
+
+// The nested hold is never unlocked. The margin of its lease is 52 ms.
+func TestNestedHoldEndsAMarginBeforeItsSiblingEnters(t *testing.T) {
+	for name, opts := range map[string][]redlatch.AcquireOption{"fixed": {forAMinute}, "renewed": nil} {
+		t.Run(name, func(t *testing.T) {
+			eachExclusive(t, func(w world, lock redlatch.Locker) {
+				outer := fixture.Take(w, lock, opts...)
+				inner := fixture.StartAs(w, outer.Context(), lock, redlatch.WithLease(5*time.Second)).Succeeds()
+				end := inner.ValidUntil()
+				require.InDelta(w, 5, time.Until(end).Seconds(), 0.1)
+				sibling := fixture.StartAs(w, outer.Context(), lock)
+				<-inner.Context().Done()
+				require.WithinDuration(w, end, time.Now(), ms)
+				require.ErrorIs(w, context.Cause(inner.Context()), redlatch.ErrLost)
+				next := sibling.Succeeds()
+				assert.InDelta(w, 0.25, time.Since(end).Seconds(), 0.2)
+
+				fixture.Release(w, next)
+				time.Sleep(40 * time.Second)
+				require.NoError(w, outer.Err())
+				requireTaken(w, lock)
+				fixture.Release(w, outer)
+				fixture.IsFree(w, lock)
+			})
+		})
+	}
+}
+
+func TestExtendShortensItsHoldAndThoseInsideButNoneAround(t *testing.T) {
+	eachExclusive(t, func(w world, lock redlatch.Locker) {
+		outer := fixture.Take(w, lock, forAMinute)
+		middle := fixture.TakeAs(w, outer.Context(), lock, forAMinute)
+		inner := fixture.TakeAs(w, middle.Context(), lock, forAMinute)
+		require.NoError(w, middle.Extend(bg, time.Second))
+		time.Sleep(2 * time.Second)
+		assert.ErrorIs(w, middle.Err(), redlatch.ErrLost)
+		assert.ErrorIs(w, inner.Err(), redlatch.ErrLost)
+		time.Sleep(50 * time.Second)
+		require.NoError(w, outer.Err())
+		requireTaken(w, lock)
+	})
+}
+
+func TestNestedCallProlongsANestedLeaseAroundIt(t *testing.T) {
+	eachExclusive(t, func(w world, lock redlatch.Locker) {
+		job := locked(lock, inTurn(locked(lock, sleep(40*time.Second)), sleep(5*time.Second)), forASecond)
+		assert.NoError(w, job(bg))
+		assert.NoError(w, under(lock, job))
+	})
+}
+
+// A write lock's re-entry adds its lease, and its release must take that back.
+func TestLeasesOfNestedCallsDoNotPileUp(t *testing.T) {
+	eachExclusive(t, func(w world, lock redlatch.Locker) {
+		outer := fixture.Take(w, lock, forAMinute)
+		require.NoError(w, repeat(10, inTurn(locked(lock, nothing), locked(lock, nothing, forAMinute)))(outer.Context()))
+		assert.LessOrEqual(w, time.Until(outer.ValidUntil()), time.Minute)
+	})
+}
