@@ -59,15 +59,6 @@
 // does not check the kind: a Java reader can enter while a plain lock is held. The plain lock's
 // holder then gets redlatch.ErrLost at its next renewal or confirmation.
 //
-// # Lease
-//
-// A re-entry with WithLease or WithMaxHold resets the lease, even to a shorter one, and the owner's
-// other holds then expire earlier too; ValidUntil says when. A release that leaves other holds
-// restarts that lease. Redisson does the same only if all calls use one RLock object. A re-entry
-// without these options, and its release, neither shorten an earlier lease from WithLease or Extend
-// nor restart it. After such a re-entry, even a failed one, no release restarts that lease. The
-// watchdog renews in time for the shortest lease.
-//
 // # Failure handling
 //
 // See package redlatch. If the key is not a hash, calls fail immediately with

@@ -57,10 +57,10 @@
 //
 // # Lease
 //
-// A re-entry with a shorter lease leaves the expiry in Redis unchanged, as in Redisson, and
-// ValidUntil too. ForceUnlock takes the values from whoever holds any. A holder that loses only
-// some values loses the whole hold. Inspect and HoldCount count holds of all values: a holder with
-// a count of 0 holds only some of them, or holds them within another set of values.
+// Only Extend shortens the expiry in Redis. ForceUnlock takes the values from whoever holds any. A
+// holder that loses only some values loses the whole hold. Inspect and HoldCount count holds of all
+// values: a holder with a count of 0 holds only some of them, or holds them within another set of
+// values.
 //
 // A renewed hold stays renewed after a re-entry with a lease. But constant re-entries with short
 // leases delay the renewal, so a stall can then lose the lock.
