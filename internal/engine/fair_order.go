@@ -64,9 +64,6 @@ func (waitListOrder) repeatsReleases() bool                             { return
 // shortTurn is how long a client may make hand-offs beyond Config.HandOffLimit, counted from when
 // Redis granted it the lock. Other clients hardly notice this delay, because they need about as
 // long to receive a release message and send an attempt.
-//
-// Semaphores have no such allowance. A request for n permits must wait for n turns to end, so the
-// delays would add up.
 const shortTurn = 2 * time.Millisecond
 
 // shortTurnHandOffs bounds the number of hand-offs within shortTurn. A real clock hardly allows so
