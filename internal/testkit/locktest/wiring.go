@@ -274,10 +274,9 @@ func contract(w Wiring) []promise {
 	} else {
 		counting = slices.Concat(counting, refusalPromises, []promise{doneContext})
 	}
-	untimed = append(untimed, handOffWithoutARequest)
 	switch {
 	case w.Topology.virtual:
-		return slices.Concat(timed, endedPromises, habitPromises, maxHoldPromises, counting, []promise{releaseAfterAHandOff})
+		return slices.Concat(timed, endedPromises, habitPromises, maxHoldPromises, counting, []promise{localHandOff})
 	case full:
 		return slices.Concat(untimed, timed)
 	default:
