@@ -22,6 +22,7 @@ func TestLocalHandOffDisplacesNoLaterGrant(t *testing.T) {
 		hold, err := e.Acquire(t.Context(), l, freshTerms())
 		require.NoError(t, err)
 		waiter := e.queued(t.Context(), l, freshTerms())
+		leave := e.backlog(l)
 		unlock := &unlockCall{hold: hold, ctxWasLive: true}
 		_, err = unlock.begin(e.now())
 		require.NoError(t, err)
@@ -34,6 +35,7 @@ func TestLocalHandOffDisplacesNoLaterGrant(t *testing.T) {
 
 		result := unlock.run(t.Context())
 		unlock.end(result.progress)
+		leave()
 		require.NoError(t, rival.Err())
 		require.ErrorIs(t, result.err, fault.ErrLost)
 		require.NoError(t, rival.Unlock(t.Context()))

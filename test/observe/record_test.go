@@ -184,6 +184,7 @@ func TestAgeCountsFromTheGrantOfTheCurrentHolder(t *testing.T) {
 		first, outer := takeByHand(t, handedOff), fixture.TakeAs(t, thread, named)
 		waiter := fixture.Start(t, handedOff)
 		time.Sleep(20 * time.Second)
+		fixture.Backlog(t, handedOff)
 		inner := fixture.TakeAs(t, thread, named)
 		time.Sleep(20 * time.Second)
 		requireAge(t, named, 40*time.Second) // a re-entry does not start again

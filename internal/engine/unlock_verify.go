@@ -1,0 +1,80 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/redlatch/redlatch/internal/lease"
+	"github.com/redlatch/redlatch/internal/luacall"
+	"github.com/redlatch/redlatch/internal/reqerr"
+	"github.com/redlatch/redlatch/internal/session"
+)
+
+// A release tells Unlock whether Redis still had the lock. A local hand-off sends no release, so
+// Unlock verifies it afterwards: it reads the owner's field while the next holder is already
+// working. The results are those of a release. A loss needs a reply that shows it, so a slow or
+// frozen server only leaves the call unconfirmed.
+//
+// The read does not take the request lock, which would limit the lock to one holder per round trip.
+// So the requests of later holders, who have the same name in Redis, can overtake the read:
+//
+//   - A release, a hand-off script or a Detach removes the owner for a good reason. If that request
+//     does not find the owner either, it counts a loss in ownerState.losses.
+//   - A new grant brings a missing owner back. The hold before it has then been released, or was
+//     found lost, which loseSomeLocked also counts.
+
+// beginVerifyingLocked records that the call has handed the lock off locally.
+func (u *unlockCall) beginVerifyingLocked() {
+	u.advance(stateHandedOffLocally)
+	u.acquisitions = u.ownerState.acquisitions
+	u.ownerState.verifying++
+}
+
+// verifyHandOff returns the outcome of an Unlock that has handed the lock off locally. If Redis has
+// lost the lock, it also ends the hold of the current holder.
+func (u *unlockCall) verifyHandOff() unlockResult {
+	e, l := u.hold.lock.Engine, u.hold.lock
+	field := l.Field(u.ownerState.owner())
+	read := luacall.InspectFields(l.Kind.Inspect(l.Key), field)
+	var state luacall.State
+	// Ignore the context from Retry, because u.requests already has a grace period.
+	err := e.session.Retry(&u.requests, reqerr.Retryable, func(context.Context) (err error) {
+		state, _, err = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Release, read)
+		return err
+	})
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	why := errHolderGone
+	if err == nil && l.Kind.Count(state, field) == 0 {
+		why = goneFrom(state)
+		err = u.loseUnlessReleasedRelocking(why)
+	}
+	switch {
+	case u.sawLossLocked():
+		return unlockResult{progress: progressDone, err: e.explain(why)}
+	case err != nil:
+		err = fmt.Errorf("the server did not confirm the release, which was a hand-off: %w", reqerr.Describe(err))
+		return unlockResult{progress: progressUnconfirmed, err: err}
+	default:
+		return unlockResult{progress: progressDone}
+	}
+}
+
+// loseUnlessReleasedRelocking is called when the read has not found the owner. It counts a loss,
+// with why as the cause, unless a later holder has released the lock. It first waits for the
+// outcome of the owner's requests, and returns an error if that outcome does not arrive in time.
+func (u *unlockCall) loseUnlessReleasedRelocking(why error) error {
+	o := u.ownerState
+	if err := o.takeRequestLockRelocking(&u.requests); err != nil {
+		return err
+	}
+	defer o.releaseRequestLockLocked()
+	if o.acquisitions != u.acquisitions || o.ledger.MayHave(lease.Exclusive, 0) {
+		return nil
+	}
+	if !u.sawLossLocked() { // count it once, or 256 calls would bring the counter back to its start
+		o.losses[lease.Exclusive]++
+	}
+	o.lock.Engine.loseLocked(o, why)
+	return nil
+}
