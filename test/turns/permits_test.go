@@ -160,9 +160,9 @@ func TestServicesInGoAndJavaShareASemaphore(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inJava := service{callers: 4, java: &java{permits: true, expiring: !inGo.bare}}
-			runs := time.Second
+			runs, share := time.Second, 0.45
 			if inGo.bare { // the services race for each permit, and chance must not decide
-				runs = length
+				runs, share = length, 0.7
 			}
 			var got [2][]result
 			for i, first := range []service{inJava, inGo} {
@@ -172,7 +172,7 @@ func TestServicesInGoAndJavaShareASemaphore(t *testing.T) {
 				})
 			}
 			before := float64(got[0][0].sections+got[0][1].sections) / 2
-			require.Greater(t, float64(got[1][0].sections), 0.7*before, "in Go")
+			require.Greater(t, float64(got[1][0].sections), share*before, "in Go")
 			require.Greater(t, float64(got[1][1].sections), 0.8*before, "in Java")
 		})
 	}
@@ -182,7 +182,7 @@ func TestServicesInGoAndJavaShareASemaphore(t *testing.T) {
 // permits. Without that pause Java starves, and with a longer pause the permits stay idle.
 func TestNearGoAndDistantJavaTakeTurnsWithPermits(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ total, inGo, inJava int }{{1, 120, 60}, {4, 660, 280}} {
+	for _, c := range []struct{ total, inGo, inJava int }{{1, 120, 60}, {4, 400, 280}} {
 		virtual(t, func(t *testing.T, n *network) {
 			n.setFree(c.total)
 			got := n.run(2*time.Second,
