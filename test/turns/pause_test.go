@@ -22,7 +22,7 @@ func distantJava(trip time.Duration) service {
 func TestDistantJavaServiceGetsItsTurnsBesideBusyGo(t *testing.T) {
 	t.Parallel()
 	for _, trip := range []time.Duration{40 * ms, 80 * ms} {
-		for _, callers := range []int{2, 8} {
+		for _, callers := range []int{3, 8} {
 			t.Run(fmt.Sprintf("%v/%d callers", trip, callers), func(t *testing.T) {
 				t.Parallel()
 				got := fleet(t, length, distantJava(trip), service{callers: callers})
@@ -76,7 +76,7 @@ func TestPauseForASubscriberIsTwiceTheTurnWithinLimits(t *testing.T) {
 // Such callers never wait out a whole pause. The subscriber must count as idle nevertheless.
 func TestIdleSubscriberCostsCallersWithAShortLimitLittle(t *testing.T) {
 	t.Parallel()
-	hurried := service{callers: 2, lock: func(c *redlatch.Client) redlatch.Locker {
+	hurried := service{callers: 3, lock: func(c *redlatch.Client) redlatch.Locker {
 		return redlatch.With(rlock.New(c, name), redlatch.WithWait(90*ms))
 	}}
 	virtual(t, func(t *testing.T, n *network) {
