@@ -13,7 +13,7 @@ import (
 )
 
 // A story is a schedule about what follows a crash or a restart, or about a busy lock. Random work
-// seldom gets there: it has four workers, ends after seconds, and has waits that are over before a
+// seldom gets there: it has few workers, ends after seconds, and has waits that are over before a
 // dead waiter is removed. The seed still decides the numbers and the times.
 type story func(s *simulation)
 
@@ -41,6 +41,9 @@ func storyOf(seed uint64) story {
 	}
 	if seed%16 == 10 {
 		return (*simulation).writersQueue
+	}
+	if seed%16 == 14 {
+		return (*simulation).handOffsAreForced
 	}
 	if seed%8 != 0 {
 		return nil

@@ -8,10 +8,11 @@
 // REDLATCH_SEED=n runs the schedules from that seed on, REDLATCH_SCHEDULES=n says how many, and
 // REDLATCH_SECONDS=n for how long. REDLATCH_EVERY=n runs each n-th one only: every fourth from seed
 // 3 on has semaphores, a latch or tickets (themes_test.go). Every sixteenth from seed 6 on has
-// multi-locks, and from seed 10 on writers that hand off. The Go runtime decides some things by
-// chance: the order of goroutines, of maps, and of the cases of a select. So a seed only reproduces
-// its schedule exactly in the binary of scripts/simulate.sh. REDLATCH_KEEP_GOING=1 goes on after a
-// fault, and REDLATCH_MESSAGES=1 adds requests and replies to the trace of a partition.
+// multi-locks, from seed 10 on writers that hand off, and from seed 14 on forced unlocks during
+// hand-offs. The Go runtime decides some things by chance: the order of goroutines, of maps, and of
+// the cases of a select. So a seed only reproduces its schedule exactly in the binary of
+// scripts/simulate.sh. REDLATCH_KEEP_GOING=1 goes on after a fault, and REDLATCH_MESSAGES=1 adds
+// requests and replies to the trace of a partition.
 package sim_test
 
 import (
@@ -45,15 +46,17 @@ func TestMain(m *testing.M) {
 }
 
 func TestSchedulesBreakNoPromise(t *testing.T) {
-	schedules, writeHandOffs := 0, 0
+	schedules, writeHandOffs, forcedHandOffs := 0, 0, 0
 	runSchedules(t, usualSchedules, func(seed uint64) outcome {
 		o := simulate(seed)
 		schedules++
 		writeHandOffs += o.calls[writeHandOff]
+		forcedHandOffs += o.calls[forcedHandOff]
 		return o
 	})
 	if schedules >= usualSchedules && setting(t, "REDLATCH_EVERY", 1) == 1 {
 		require.Positive(t, writeHandOffs, "no schedule has handed a write lock off")
+		require.Positive(t, forcedHandOffs, "no schedule has forced a lock open after a local hand-off")
 	}
 }
 
