@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -24,9 +25,32 @@ func TestMinReplicasToWriteIsAdvisedOnlyWithAReplicaToSpare(t *testing.T) {
 		"connected_slaves:2" + cluster + noneInSync: "Do not move slots to it",
 		"connected_slaves:0" + noneInSync:           "min-replicas-to-write to 0",
 	} {
-		found, matters := checkMinReplicas(serverInfo{Info: layout.Info(said)})
+		found, matters := checkMinReplicas(serverInfo{Info: layout.Info(said), minReplicas: 1})
 		require.Equal(t, advice != "", matters, said)
 		require.Contains(t, found.Advice, advice, said)
+	}
+}
+
+func TestReplicasAreComparedWithMinReplicasToWrite(t *testing.T) {
+	const unread = 0
+	for _, c := range []struct {
+		cluster, setting, replicas, good int
+		level                            Level
+		says                             string
+	}{
+		{1, 2, 3, 1, Warning, "set to 2, but only 1 of its replicas in sync"},
+		{1, 2, 3, 2, "", ""},
+		{1, 2, 2, 2, Warning, "at least 3 replicas, or set min-replicas-to-write to 1"},
+		{0, 2, 2, 2, Warning, "no spare replica"},
+		{1, unread, 2, 0, Warning, "no replica in sync"},
+		{1, unread, 2, 2, Fine, "Do not move slots"},
+		{0, unread, 2, 2, Fine, "could not be read"},
+		{0, unread, 1, 1, Warning, "no spare replica"},
+	} {
+		said := fmt.Sprintf("cluster_enabled:%d\r\nconnected_slaves:%d\r\nmin_slaves_good_slaves:%d", c.cluster, c.replicas, c.good)
+		found, _ := checkMinReplicas(serverInfo{Info: layout.Info(said), minReplicas: c.setting})
+		require.Equal(t, c.level, found.Level, c)
+		require.Contains(t, found.Text+found.Advice, c.says, c)
 	}
 }
 

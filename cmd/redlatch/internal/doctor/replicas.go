@@ -106,68 +106,6 @@ func checkDuplicateReplicas(peers []layout.Peer) (found []Finding) {
 	return found
 }
 
-// checkMinReplicas warns if min-replicas-to-write is off although the master has two or more
-// replicas. It also warns if the setting is on with fewer replicas, because a failover then leaves
-// no replica. INFO has the field min_slaves_good_slaves only if the setting is on.
-func checkMinReplicas(v serverInfo) (Finding, bool) {
-	on := v.Field("min_slaves_good_slaves") != ""
-	switch replicas := len(v.replicas()); {
-	case v.losesImportedKeys():
-		return unsafeTarget, true
-	case on && replicas < 2:
-		return Finding{
-			Level: Warning, Text: "The master has min-replicas-to-write set, but no spare replica. After a failover, or while a replica restarts, all locks stop working.",
-			Advice: "Give each master two replicas, or set min-replicas-to-write to 0 on all servers.",
-		}, true
-	case !on && replicas >= 2:
-		return Finding{
-			Level: Warning,
-			Text: "A master that is cut off from its replicas keeps granting and renewing Java locks, while a new master grants them too. " +
-				"Without Sentinel or a cluster, the same can happen to Go locks.",
-			Advice: "If each master has at least two replicas, set min-replicas-to-write to 1 on all servers.",
-		}, true
-	default:
-		return Finding{}, false
-	}
-}
-
-// losesImportedKeys reports whether the server is a cluster node that min-replicas-to-write keeps
-// from writing. Redis 8.8 then also rejects the keys of an atomic slot move, but completes it.
-func (v serverInfo) losesImportedKeys() bool {
-	return v.Number("cluster_enabled") == 1 && v.Field("min_slaves_good_slaves") == "0"
-}
-
-var unsafeTarget = Finding{
-	Level: Warning,
-	Text: "The master has min-replicas-to-write set, but no replica in sync, so it rejects writes. " +
-		"Before Redis 8.12, an atomic slot move to this master can delete all keys of the slot, including held locks.",
-	Advice: "Attach the master's replicas. Do not move slots to it until they are in sync.",
-}
-
-// checkEmptyMasters warns about masters that have no slots yet, and would lose the locks of a slot
-// that is moved to them. The other checks see only the masters that serve slots.
-func checkEmptyMasters(ctx context.Context, s *locks.Servers) (found []Finding) {
-	masters, err := s.Topology.EmptyMasters(ctx)
-	if err != nil {
-		return []Finding{{Level: Warning, Text: "The masters without slots could not be listed: " + err.Error()}}
-	}
-	for _, n := range masters {
-		var v serverInfo
-		f := unsafeTarget
-		if err := s.Ask(ctx, n, locks.Into(&v.Info, locks.AsInfo, "INFO")); err != nil {
-			f = Finding{
-				Level: Warning, Text: "This master has no slots yet, and could not be checked: " + err.Error(),
-				Advice: "Before you move slots to it, make sure that clients can reach it and log in.",
-			}
-		} else if !v.losesImportedKeys() {
-			continue
-		}
-		f.Server = n.Address()
-		found = append(found, f)
-	}
-	return found
-}
-
 // checkSentinels warns if too few sentinels are alive. While a replica is missing, a client needs
 // half of all known sentinels to confirm a write. Removed sentinels still count as known, because
 // the other sentinels never forget them. Without this check, the problem stays hidden until a
