@@ -181,6 +181,28 @@ func TestWitnessThatEndsDuringItsReadHidesNoFlush(t *testing.T) {
 	})
 }
 
+// The first witness is read before the second flush, and its reply arrives after that flush. So the
+// first test has not covered that flush, and a hold that follows the flush must not clear the
+// victim. There are many such holds, because any hold can be the next witness.
+func TestFlushDuringTheReadOfAWitnessIsNoticed(t *testing.T) {
+	eachHolder(t, func(t *testing.T, newLock fixture.MakeLock) {
+		f := newFlushed(t, redistest.Pass())
+		fixture.Take(t, newLock(f.client, "witness"), longLease)
+		time.Sleep(time.Millisecond)
+		late := make(chan struct{})
+		trap := f.relay.Next(redistest.SendsScript("witness"), redistest.HoldReply(late))
+		flushAnotherDatabase(f.server)
+		trap.AwaitReply(t)
+		victim := f.take(1, newLock, longLease)
+		f.server.FlushAll(t)
+		after := f.take(20, newLock, longLease)
+		close(late)
+		time.Sleep(announcedWithin)
+		f.requireEach(victim, redlatch.ErrLost)
+		f.requireEach(after, nil)
+	})
+}
+
 func TestUnannouncedFlushEndsTheHoldsSoon(t *testing.T) {
 	eachHolder(t, func(t *testing.T, newLock fixture.MakeLock) {
 		f := newFlushed(t, forbidTracking)
