@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -306,7 +307,7 @@ func (l *link) unsubscribeBatch(c *conn) error {
 	var stuck error
 	apply := func(ch *channel, err error) error {
 		if err = l.unsubscribeRepliedLocked(ch, err); needsNewConnection(err) {
-			stuck = fmt.Errorf("the server refused to unsubscribe from %s: %w", ch.name, err)
+			stuck = fmt.Errorf("the server refused to unsubscribe from %s: %w", clip.Text(ch.name), err)
 			return nil
 		}
 		return err

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
@@ -100,7 +101,7 @@ func (l *locker) Unlock() {
 	}
 	hold := l.hold
 	if hold == nil {
-		panic(fmt.Errorf("synclock: Unlock of %q, which is not locked", l.lock.Name()))
+		panic(fmt.Errorf("synclock: Unlock of %q, which is not locked", clip.Text(l.lock.Name())))
 	}
 	l.hold = nil
 	// Without an answer the lock is released in the background.

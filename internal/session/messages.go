@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
-	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -23,7 +22,7 @@ func (s *Session) NoteRefusedMessage(key string) (rule string) {
 	rule = reply.MessagesRule(config.ChannelPrefix, s.Servers.Sharded(key))
 	now, due := s.Now(), s.nextMessageWarning.Load()
 	if int64(now) >= due && s.nextMessageWarning.CompareAndSwap(due, int64(now.Add(refusedMessagesEvery))) {
-		s.Log.Warn("the server refused to notify the waiters, "+withoutMessages, "key", clip.Text(key), "grant", rule)
+		s.Log.Warn("the server refused to notify the waiters, "+withoutMessages, "key", key, "grant", rule)
 	}
 	return rule
 }

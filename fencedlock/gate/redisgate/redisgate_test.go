@@ -2,6 +2,7 @@ package redisgate_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -156,6 +157,25 @@ func TestWriteIsOneScript(t *testing.T) {
 	require.Equal(t, map[string]int64{"evalsha": 1, "get": 1, "set": 2}, server.CommandStats(t))
 	server.Do(t, "SCRIPT", "FLUSH")
 	require.NoError(t, g.Set(t.Context(), key, 34, "10", 0), "a restart of the server forgets scripts")
+}
+
+func TestErrorsClipALongKey(t *testing.T) {
+	e, g := start(t)
+	long := strings.Repeat("k", 60_000)
+	require.NoError(t, g.Admit(t.Context(), long, 34))
+	stale := g.Admit(t.Context(), long, 33)
+	e.Do(t, "SET", redisgate.FenceKey(long), "no token")
+	_, unread := g.Newest(t.Context(), long)
+	for says, err := range map[string]error{
+		"stale":                     stale,
+		"read the fence":            unread,
+		"must hold a fencing token": g.Admit(t.Context(), long, 35),
+		"TTL":                       g.Set(t.Context(), long, 35, "12", -1),
+		"no fields":                 g.HSet(t.Context(), long, 35, nil),
+	} {
+		require.ErrorContains(t, err, says)
+		require.Less(t, len(err.Error()), 1000, says)
+	}
 }
 
 func TestInvalidCallsAreNotSent(t *testing.T) {

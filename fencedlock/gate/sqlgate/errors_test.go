@@ -56,3 +56,10 @@ func TestErrorOfADatabaseIsClippedAndKeepsItsEnd(t *testing.T) {
 		require.Regexp(t, `invalid input syntax.*….*\(SQLSTATE 22P02\)`, err.Error())
 	}
 }
+
+func TestErrorOfAnInvalidNameIsClipped(t *testing.T) {
+	long := strings.Repeat("k", 60_000) + ","
+	_, err := New(Table{Dialect: Postgres, Name: long, Key: long, Fence: long})
+	require.ErrorContains(t, err, "is invalid")
+	require.Less(t, len(err.Error()), 2000)
+}
