@@ -204,10 +204,14 @@ func TestIgnoredFailureOfAJoinRollsBack(t *testing.T) {
 			cancel()
 			_ = w.db.Join(ctx, w.lock, w.work)
 		},
-		"another Join": func(ctx context.Context, w world) { // the inner call has the wrong context
+		"another Join": func(ctx context.Context, w world) { // the goroutine has the wrong context
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
-			_ = w.join(ctx, func(context.Context) error { return w.db.Join(ctx, w.lock, w.work) })
+			_ = w.join(ctx, func(context.Context) error {
+				joined := make(chan error)
+				go func() { joined <- w.db.Join(ctx, w.lock, w.work) }()
+				return <-joined
+			})
 		},
 	} {
 		inWorld(t, func(t *testing.T, w world) {
@@ -217,6 +221,16 @@ func TestIgnoredFailureOfAJoinRollsBack(t *testing.T) {
 			require.Equal(t, []string{"begin", "rollback"}, w.history())
 		})
 	}
+}
+
+func TestJoinWithTheOuterContextDoesNotWaitForItsOwnGoroutine(t *testing.T) {
+	inWorld(t, func(t *testing.T, w world) {
+		require.NoError(t, w.run(t.Context(), func(outer context.Context) error {
+			ctx, cancel := context.WithTimeout(outer, time.Second)
+			defer cancel()
+			return w.join(ctx, func(context.Context) error { return w.join(ctx, nothing) })
+		}))
+	})
 }
 
 func TestJoinsOfGoroutinesTakeTurns(t *testing.T) {

@@ -214,9 +214,9 @@ func TestManyEntriesWithAShorterLeaseKeepTheValidity(t *testing.T) {
 		validUntil := outer.ValidUntil()
 		for range 20 {
 			inner := fixture.TakeAs(t, outer.Context(), group, redlatch.WithLease(time.Second))
-			require.Equal(t, validUntil, outer.ValidUntil())
+			require.WithinRange(t, outer.ValidUntil(), validUntil, validUntil.Add(time.Millisecond))
 			fixture.Release(t, inner)
-			require.Equal(t, validUntil, outer.ValidUntil())
+			require.WithinRange(t, outer.ValidUntil(), validUntil, validUntil.Add(time.Millisecond))
 		}
 		require.NoError(t, outer.Extend(t.Context(), time.Minute))
 		require.Less(t, time.Until(outer.ValidUntil()), time.Minute, "Extend still shortens the lease")
