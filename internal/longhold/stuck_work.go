@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/lifetime"
 	"github.com/redlatch/redlatch/internal/session"
@@ -44,7 +43,7 @@ func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
 		resource, _ := seen.hold.Resource()
 		resource.Session.Events.WarnOfMany("more functions keep their locks after their contexts have ended",
 			"a function keeps its lock long after its context has ended; a goroutine dump of this process will show where it is stuck",
-			"lock", clip.Text(resource.Name), "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
+			"lock", resource.Name, "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
 			"code", seen.site.Code, "error", links.WorkErr(), "next", inspectCommand(resource))
 	}
 	if w.current == nil {

@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"time"
 
-	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/session"
 )
@@ -166,5 +165,5 @@ func (all *demands) logLocked(key, effect string, attrs ...any) {
 		return
 	}
 	all.logged[key] = true
-	all.session.Log.Warn("a lock is overloaded; "+effect, append([]any{"lock", clip.Text(key)}, attrs...)...)
+	all.session.Log.Warn("a lock is overloaded; "+effect, append([]any{"lock", key}, attrs...)...)
 }

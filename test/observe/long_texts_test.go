@@ -13,7 +13,9 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/multilock/grouped"
 	"github.com/redlatch/redlatch/rlock"
+	"github.com/redlatch/redlatch/semaphore"
 )
 
 // shortText is the length, in bytes, below which each error and log line of these tests stays.
@@ -44,6 +46,25 @@ func TestLogStaysShortWithLongNamesAndManyMembers(t *testing.T) {
 		}
 		for line := range strings.Lines(logs.String()) {
 			require.Less(t, len(line), shortText, "%.200s", line)
+		}
+	})
+}
+
+func TestErrorsStayShortWithLongNamesAndManyMembers(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		client := fixture.Open(t, redistest.Start(t).URL())
+		permits := semaphore.NewExpirable(client, longName, semaphore.Total(3))
+		inGroup := fixture.Take(t, grouped.New(client, "seats", longName, "a")).Context()
+		for says, lock := range map[string]redlatch.Locker{
+			"counted twice":           multilock.New(permits, permits),
+			"take several permits":    multilock.New(permits, permits.Permits(2)),
+			"and 995 more":            multilock.New(make([]redlatch.Locker, 1000)...),
+			"already holds the value": grouped.New(client, "seats", longName, "b"),
+		} {
+			_, err := lock.TryLock(inGroup)
+			require.ErrorContains(t, err, says)
+			require.Less(t, len(err.Error()), shortText, says)
 		}
 	})
 }
