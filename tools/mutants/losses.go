@@ -77,6 +77,10 @@ var lossRules = []rule{
 		"if moved {", "if !OUT && moved {",
 	},
 	{
+		"flush: a test covers only the flushes before its start", "internal/session/flush_watch.go",
+		"w.tested = began", "w.tested = began\nif OUT {\nw.tested = w.session.Now()\n}",
+	},
+	{
 		"flush: a failed read is repeated", "internal/session/flush_watch.go",
 		"rounds.Again(false)", "if OUT {\nreturn\n}\nrounds.Again(false)",
 	},
@@ -118,6 +122,8 @@ var lossGuards = map[string]struct{ folder, test string }{
 	"flush: a lock is a witness only since its move":   {"test/failover", "TestHoldsOfASlotThatMovesHideNoFlush"},
 	"flush: a permit is a witness only since its move": {"test/failover", "TestHoldsOfASlotThatMovesHideNoFlush"},
 	"flush: a failed read is repeated":                 {"test/faults", "TestFailedReadOfAWitnessIsRepeatedAndChecksNothingElse"},
+
+	"flush: a test covers only the flushes before its start": {"test/faults", "TestFlushDuringTheReadOfAWitnessIsNoticed"},
 }
 
 func init() {

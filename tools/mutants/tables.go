@@ -56,6 +56,10 @@ var tableRules = []struct {
 		`if known.unsafeEngine == "" {`, `if OUT || known.unsafeEngine == "" {`,
 	}, databaseTests, "TestRun_RefusesATableWithoutTransactionsUntilItIsConverted"},
 	{rule{
+		"tables: no SQL mode of MariaDB hides the definition", gateFolder + "/definition.go",
+		"query := withoutSQLMode +", "query := map[bool]string{false: withoutSQLMode}[OUT] +",
+	}, databaseTests, "TestNoSQLModeOfMariaDBHidesAPartOfTheDefinition"},
+	{rule{
 		"tables: an AUTO_INCREMENT gets single inserts", gateFolder + "/definition.go",
 		"case inserts && d.autoIncrement:", "case !OUT && inserts && d.autoIncrement:",
 	}, databaseTests, "TestBatch_DoesNotDeadlockWithSingleStatementsAtAnAutoIncrement"},
