@@ -27,6 +27,7 @@ import (
 const (
 	lateWorkLine = "a function keeps its lock long after its context has ended"
 	stuckLine    = "calls keep giving up on a lock that one owner has held for a long time"
+	deadlockLine = "possible deadlock"
 )
 
 // scene is two pods and a Java service around the lock "l". The pods share a log.
@@ -47,7 +48,7 @@ func play(t *testing.T, kind fixture.MakeLock, length time.Duration, begin func(
 		begin(s)
 		time.Sleep(length)
 		for line := range strings.Lines(log.String()) {
-			if strings.Contains(line, lateWorkLine) || strings.Contains(line, stuckLine) {
+			if strings.Contains(line, lateWorkLine) || strings.Contains(line, stuckLine) || strings.Contains(line, deadlockLine) {
 				lines = append(lines, line)
 			}
 		}
