@@ -63,9 +63,10 @@ func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 	return l
 }
 
-// ReadWriteLock returns the key's read/write lock, like Redisson's getReadWriteLock(key).
-func (k Key) ReadWriteLock() *rwlock.Lock {
-	l := rwlock.New(k.client, k.name("rw_lock"))
+// ReadWriteLock returns the key's read/write lock, like Redisson's getReadWriteLock(key). It takes
+// the options of [rwlock.New].
+func (k Key) ReadWriteLock(opts ...func(*rwlock.Lock)) *rwlock.Lock {
+	l := rwlock.New(k.client, k.name("rw_lock"), opts...)
 	k.refuseIfInvalid(l.Read(), l.Write())
 	return l
 }

@@ -20,7 +20,7 @@ func (p *Params[C]) mode() mode {
 	switch {
 	case p.Spin != nil:
 		return modePoll
-	case p.List.Want != 0:
+	case p.List.Want != 0 && !p.List.Ignore:
 		return modeWaitList
 	default:
 		return modeSubscribe
