@@ -109,7 +109,7 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 		"internal/conn/explain.go", "internal/conn/lookup.go", "internal/topology/dial.go", "internal/session/credit.go",
 		"internal/conn/errors.go", "internal/engine/acquire_shared.go", "internal/topology/rights.go",
 		"fencedlock/gate/sqlgate/errors.go", "internal/session/loss_cause.go", "internal/topology/alive_key.go",
-		"internal/reqerr/reqerr.go", "internal/reentry/wait.go",
+		"internal/reqerr/reqerr.go", "internal/reentry/wait.go", "internal/longhold/stuck_waits.go", "internal/engine/acquire.go",
 	} {
 		errorTexts, err := os.ReadFile(root + "/" + file)
 		require.NoError(t, err)
