@@ -26,6 +26,7 @@ func (s *simulation) handOffsAreForced() {
 		s.peaceful, s.planned, s.told, s.names = false, false, true, []string{name}
 		s.meddleWithScripts()
 	}
+	s.targets = s.names
 	s.forced = make(map[string]bool)
 	s.configure = func(c *config.Config) { c.HandOffLimit, c.HandOffWindow = config.DefaultHandOffLimit, 500*ms }
 	for range 2 {
