@@ -54,7 +54,7 @@ func (s *sequence) step() {
 		return weight
 	}
 	add(5, true, func() { s.sleep(s.between(time.Millisecond, oneOf(s, watchdog/6, watchdog, 3*watchdog))) })
-	add(often(queueing, 3), len(s.waiters) < 2, s.wait)
+	add(often(queueing, 3), len(s.waiters) < 3, s.wait)
 	add(2, s.reads || s.hasPermits(), s.take)
 	add(5, s.outages, s.switchOutage)
 	add(2, s.outages, s.takeMember)
@@ -147,7 +147,7 @@ type entry struct {
 // draw draws an acquisition under the hold outer, or for a new owner if outer is nil.
 func (s *sequence) draw(outer *hold) entry {
 	e := entry{process: s.processes[0], permits: 2, wrapped: s.chance(4)}
-	if s.theme != queueing || s.chance(6) { // only equal calls of one process hand permits off
+	if s.theme != queueing || s.chance(6) { // only calls of one process hand a lock off
 		e.process, e.permits = oneOf(s, s.processes[:]...), oneOf(s, 1, 2, totalPermits)
 	}
 	e.reads = s.reads && s.chance(3)
