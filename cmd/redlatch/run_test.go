@@ -381,9 +381,10 @@ func TestHoldAtLeastKeepsTheLockAfterTheCommand(t *testing.T) {
 func TestMaxHoldEndsTheCommand(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)
-	c := launch(t, with(server, []string{"--max-hold", "18s", "--watchdog-timeout", "18s", "--grace", "6s"}, child("obey"))...)
+	c := launch(t, with(server, []string{"--max-hold", "18s", "--grace", "6s"}, child("obey"))...)
 	c.says("ready")
 	c.says("terminated")
+	c.notesThat("the limit set by --max-hold was reached; sending SIGTERM")
 	require.Equal(t, cli.ExitLost, c.ends())
 	require.False(t, locked(t, server))
 }

@@ -36,7 +36,7 @@ const ExitCodesHelp = `Exit codes:
   69     the server (for demo --java, the JVM) is unreachable or refuses requests
   75     run, acquire: the lock was not acquired; ls: the scan timed out
   76     run: the lock ended before the command did; the command was stopped, or
-         kept running without the lock
+         kept running without the lock; or --max-hold stopped the command
          release, extend, run --ticket: the ticket no longer holds anything
   126    run: the command cannot be executed
   127    run: the command was not found

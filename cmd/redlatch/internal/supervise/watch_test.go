@@ -105,10 +105,11 @@ type fixture struct {
 func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 	const end = 30 * time.Second
 	for name, c := range map[string]struct {
-		late bool            // the hold has ended before the watch begins
-		act  func(s fixture) // while the watch runs
-		want []sent
-		why  error
+		late  bool // the hold has ended before the watch begins
+		limit time.Duration
+		act   func(s fixture) // while the watch runs
+		want  []sent
+		why   error
 	}{
 		"without a renewal": {want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"after the last renewal": {act: func(s fixture) {
@@ -131,6 +132,12 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 			s.hold.lose()
 		}, want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"at once if this program was stopped for too long": {late: true, want: []sent{term(0), kill(0)}, why: ErrEnding},
+		"at its limit": {limit: 2 * time.Second, want: []sent{term(2 * time.Second), kill(2*time.Second + grace)}, why: errMaxHold},
+		"at a limit after a renewal": {limit: 40 * time.Second, act: func(s fixture) {
+			time.Sleep(20 * time.Second)
+			s.hold.renew(end)
+		}, want: []sent{term(40 * time.Second), kill(40*time.Second + grace)}, why: errMaxHold},
+		"before a limit that the lease does not reach": {limit: end, want: []sent{term(end - grace), kill(end - maxKillLead)}, why: ErrEnding},
 		"unless it ends before": {act: func(s fixture) {
 			time.Sleep(time.Second)
 			s.process.exit()
@@ -143,6 +150,7 @@ func TestACommandIsStoppedBeforeTheLockEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := watched(end)
+				s.MaxHold = c.limit
 				if c.late {
 					s.hold.renew(-time.Second)
 				}
