@@ -8,12 +8,13 @@ import (
 	"github.com/redlatch/redlatch/internal/lifetime"
 )
 
-// This file ends a nested hold with its own fixed lease, although the hold around it keeps the lock
-// in Redis. Without that hold, the lease would end too, and would let the next caller in.
+// This file ends a nested hold with its own fixed lease or WithMaxHold, although the hold around it
+// keeps the lock in Redis. Without that hold, the lease would end too, and let the next caller in.
 
 // ownEndsLocked yields the holds inside the owner's first exclusive hold, each with the time at
 // which its own lease ends it. A hold lasts as long as the later holds of its mode, which may be
-// inside it. So the time is clock.Never if that hold or a later one is renewed.
+// inside it. So the time is clock.Never if that hold or a later one is renewed without a limit of
+// its own. After such a limit, the last renewal would last for at most one watchdog timeout.
 func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	outer := slices.IndexFunc(o.holds, (*Hold).isExclusive)
 	if outer < 0 {
@@ -23,7 +24,9 @@ func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	for _, hold := range slices.Backward(o.holds[outer+1:]) {
 		m := hold.mode()
 		ends[m] = max(ends[m], hold.fixedUntil)
-		if hold.watched {
+		if hold.ownLimit {
+			ends[m] = max(ends[m], hold.renewUntil.Add(o.lock.Engine.cfg.LockWatchdogTimeout))
+		} else if hold.watched {
 			ends[m] = clock.Never
 		}
 		if !yield(hold, ends[m]) {

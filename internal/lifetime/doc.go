@@ -1,6 +1,6 @@
 // Package lifetime contains the rules that the holds of locks and of semaphore permits share: when
 // a hold is renewed, when it may be handed off, and how its holder learns of its release or loss.
-// The package does no I/O, owns no mutex and starts no goroutine.
+// The package does no I/O and owns no mutex. Its only background work is the timer of a MaxHold.
 //
 // Locks and permits also share upkeep.Watchdog, upkeep.Renewals and upkeep.HoldReport. They do
 // not share their scripts or the interpretation of replies.
