@@ -58,7 +58,7 @@ func (w *limitedWriter) requireReaderLasts(t *testing.T, d time.Duration) {
 
 func TestWritersMaxHoldEndsAHangingReader(t *testing.T) {
 	t.Parallel()
-	// The later readers have a lease that outlasts the writer's.
+	// The second reader has a lease that outlasts the writer's.
 	for _, readAt := range []time.Duration{0, writersLimit - time.Second, writersLimit + 10*time.Second} {
 		withLimitedWriter(t, readAt.String(), readAt, func(t *testing.T, w *limitedWriter) {
 			w.sleepUntil(max(readAt, writersLimit) + config.DefaultLockWatchdogTimeout + time.Second)
@@ -78,8 +78,8 @@ func TestDowngradeOutlivesTheWritersMaxHold(t *testing.T) {
 			w.requireReaderLasts(t, 2*time.Minute)
 		})
 	}
-	withLimitedWriter(t, "the writer has expired", 30*time.Second, func(t *testing.T, w *limitedWriter) {
-		w.sleepUntil(55 * time.Second)
+	withLimitedWriter(t, "the writer has expired", writersLimit-time.Second, func(t *testing.T, w *limitedWriter) {
+		w.sleepUntil(42 * time.Second)
 		require.ErrorIs(t, w.write.Unlock(t.Context()), redlatch.ErrLost)
 		w.requireReaderLasts(t, 2*time.Minute)
 	})

@@ -82,7 +82,6 @@ func TestContextEndsAMarginBeforeTheLease(t *testing.T) {
 			lasts  time.Duration
 		}{
 			{own, redlatch.WithLease(10 * time.Second), 8898 * ms},
-			{own, redlatch.WithMaxHold(time.Second), 333*ms + 26698*ms}, // one renewal
 			{semaphore.NewExpirable(r.Client, name, semaphore.ClockMargin(4*time.Second)), redlatch.WithLease(10 * time.Second), 5898 * ms},
 		} {
 			began := time.Now()

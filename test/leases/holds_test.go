@@ -27,10 +27,13 @@ func (s *sequence) add(o *owner, c call, e entry, got *redlatch.Hold) *hold {
 	s.note("    hold %d", h.number)
 	h.fixed, h.mayBeFixed = !h.watched, !h.watched
 	if limit := cmp.Or(e.maxHold, s.maxHold); h.watched && limit > 0 {
-		h.limit = c.lease(limit)
+		h.limit, h.ownLimit = c.lease(limit), e.maxHold > 0
 	}
 	if h.reads {
 		h.own = c.lease(e.first())
+		if !e.choosesLease() {
+			h.own = o.withinLimit(c, h.own, promise{})
+		}
 		o.readsUntil = latest(o.readsUntil, h.own.most)
 	} else {
 		o.enter(c, s.reentry, e.terms)
@@ -260,7 +263,7 @@ func (s *sequence) unlock(h *hold) {
 	o, lost := h.owner, h.Err() != nil
 	c := s.callUnder(h, watchdog, fmt.Sprint("Unlock hold ", h.number), h.Unlock)
 	s.succeeded(c, "Unlock", watchdog)
-	wasLimited := h.limit != (promise{}) && h.limit.least.Before(c.ended)
+	wasLimited := h.mayBeAtLimit(c)
 	s.remove(h)
 	switch {
 	case h.reads || !o.has(false):

@@ -67,6 +67,8 @@ func (t terms) first() time.Duration {
 	return cmp.Or(t.lease, min(cmp.Or(t.maxHold, watchdog), watchdog))
 }
 
+func (t terms) choosesLease() bool { return t.lease > 0 || t.maxHold > 0 }
+
 // hold is a hold with what was promised for it.
 type hold struct {
 	*redlatch.Hold
@@ -78,6 +80,8 @@ type hold struct {
 	limit   promise // when its MaxHold stops the watchdog; zero without a MaxHold
 	own     promise // the lease of a read hold; exclusive holds share that of their owner
 	ended   bool    // the model knows that the hold is lost
+	// ownLimit is true if the limit comes from WithMaxHold, and not from the client.
+	ownLimit bool
 	// fixed is true if WithLease or Extend has given the hold a lease that re-entries must keep.
 	// mayBeFixed is also true after a failed Extend.
 	fixed, mayBeFixed bool
@@ -149,9 +153,25 @@ func (o *owner) enter(c call, rule reentry, t terms) {
 		minHold.least = minHold.least.Add(c.delay) // it counts from the server's grant
 		o.minHold = longer(o.minHold, minHold)
 	}
+	if !t.choosesLease() {
+		next, own = o.withinLimit(c, next, o.lease), o.withinLimit(c, own, promise{})
+	}
 	o.lease = longer(next, o.kept(c, o.holds))
-	o.prolong(c.lease(max(t.first(), t.minHold)))
+	o.prolong(longer(own, c.lease(t.minHold)))
 	o.restarts = []time.Duration{t.first()}
+}
+
+// withinLimit weakens the promise p for a call that chooses no lease. After a MaxHold, such a call
+// keeps only the validity of the lease before it.
+func (o *owner) withinLimit(c call, p, before promise) promise {
+	if !slices.ContainsFunc(o.holds, func(h *hold) bool { return h.mayBeAtLimit(c) }) {
+		return p
+	}
+	return either(p, promise{valid: before.valid.Add(-rounding), least: before.valid})
+}
+
+func (h *hold) mayBeAtLimit(c call) bool {
+	return h.limit != (promise{}) && h.limit.least.Before(c.ended)
 }
 
 // kept is the lease that a call must leave to the exclusive holds among the given ones.
@@ -200,12 +220,12 @@ func (o *owner) release(c call, rule reentry) {
 	for _, restart := range o.restarts {
 		restarted = either(restarted, c.lease(restart))
 	}
-	next := longer(restarted, o.kept(c, o.holds))
+	next := longer(o.withinLimit(c, restarted, o.lease), o.kept(c, o.holds))
 	if rule == keepsLongest {
 		next = longer(next, o.lease)
 	}
 	o.lease = next
-	o.prolong(restarted)
+	o.prolong(o.withinLimit(c, restarted, promise{}))
 }
 
 // expire applies the loss of a hold. If that hold was nested, the client releases it, and starts
@@ -220,8 +240,8 @@ func (o *owner) expire(c call, h *hold, rule reentry) {
 	}
 }
 
-// ownEnd returns when a hold inside an exclusive hold ends by itself: with its own fixed lease, or
-// with that of a later hold on its side.
+// ownEnd returns when a hold inside an exclusive hold ends by itself: with its own fixed lease or
+// WithMaxHold, or with those of a later hold on its side.
 func (h *hold) ownEnd() (p promise) {
 	isWriter := func(other *hold) bool { return !other.reads && !other.ended }
 	forever := promise{never, never, never}
@@ -231,6 +251,9 @@ func (h *hold) ownEnd() (p promise) {
 	for _, later := range h.owner.holds[len(h.earlier()):] {
 		switch {
 		case later.reads != h.reads:
+		case later.ownLimit:
+			end := later.limit.least.Add(watchdog)
+			p = longer(p, promise{end, end, never})
 		case later.watched:
 			return forever
 		case later.reads:
@@ -276,16 +299,16 @@ func (o *owner) leaseSet(c call, reads bool) {
 }
 
 // watchedUntil returns until when the watchdog certainly renews a hold. The MaxHold of an earlier
-// hold also applies to a hold without a limit of its own.
+// hold also applies to a hold without a WithMaxHold of its own.
 func (h *hold) watchedUntil() time.Time {
 	if !h.watched {
 		return time.Time{}
 	}
-	if h.limit != (promise{}) {
+	if h.ownLimit {
 		return h.limit.least
 	}
 	until := never
-	for _, outer := range h.earlier() {
+	for _, outer := range h.owner.holds[:len(h.earlier())+1] {
 		if outer.limit != (promise{}) {
 			until = earliest(until, outer.limit.least)
 		}

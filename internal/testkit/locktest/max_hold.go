@@ -39,17 +39,10 @@ var maxHoldPromises = []promise{
 	}},
 	{"ReentryKeepsItsOwnLimitOrLease", reentrant, func(s *suite) {
 		long, there := 5*s.lively(), s.process()
-		for _, own := range []struct {
-			opts   []redlatch.AcquireOption
-			config time.Duration
-		}{
-			{opts: []redlatch.AcquireOption{redlatch.WithMaxHold(long)}},
-			{opts: []redlatch.AcquireOption{redlatch.WithLease(long + s.lively()/2)}},
-			{config: long},
-		} {
-			here := s.process(fixture.Watchdog(s.lively()), func(c *config.Config) { c.MaxHold = own.config })
+		for _, own := range []redlatch.AcquireOption{redlatch.WithMaxHold(long), redlatch.WithLease(long + s.lively()/2)} {
+			here := s.process(fixture.Watchdog(s.lively()))
 			outer := s.Take(s.lock(here), redlatch.WithMaxHold(s.lively()))
-			inner := s.reenter(outer, s.lock(here), own.opts...)
+			inner := s.reenter(outer, s.lock(here), own)
 			time.Sleep(long)
 			s.NoError(inner.Err())
 			s.IsHeld(s.rival(there))
@@ -63,7 +56,12 @@ var maxHoldPromises = []promise{
 		inner := s.reenter(outer, s.lock(here), redlatch.WithMaxHold(s.lively()))
 		time.Sleep(5 * s.lively())
 		s.IsHeld(s.rival(s.process()))
-		s.Release(inner, outer)
+		if s.wiring.Shared { // only an exclusive hold has siblings that would wait for the re-entry
+			s.Release(inner)
+		} else {
+			s.ErrorIs(inner.Unlock(context.Background()), redlatch.ErrLost)
+		}
+		s.Release(outer)
 	}},
 	{"UnlockOfALimitedHoldResumesRenewals", reentrant, func(s *suite) {
 		here, there := s.process(fixture.Watchdog(s.lively())), s.process()
@@ -79,7 +77,7 @@ var maxHoldPromises = []promise{
 			s.Release(inner)
 		}
 	}},
-	{"LoopOfReentriesOutlastsMaxHoldAndIsReported", reentrant, func(s *suite) {
+	{"LoopOfReentriesIsReportedAsALongHold", reentrant, func(s *suite) {
 		seen := make(fixture.Events, 10_000)
 		here := s.observed(seen, fixture.Watchdog(s.lively()), func(c *config.Config) { c.LongHold = 2 * s.lively() })
 		type outerHold struct {
@@ -87,9 +85,6 @@ var maxHoldPromises = []promise{
 			reported bool
 		}
 		outers := []outerHold{{nil, true}, {[]redlatch.AcquireOption{redlatch.WithLease(time.Hour)}, false}}
-		if !s.wiring.Shared { // the release of a read hold leaves only the lease that the outer hold had
-			outers = append(outers, outerHold{[]redlatch.AcquireOption{redlatch.WithMaxHold(s.lively())}, true})
-		}
 		for _, outer := range outers {
 			hold := s.Take(s.lock(here), outer.opts...)
 			for range 30 {
