@@ -11,7 +11,7 @@ var transactionRules = []rule{
 	},
 	{
 		"sqltx: the lock waits for the commit", "sqltx/commit.go",
-		"case <-ended:\n", "case <-ended:\nif OUT { return errNoAnswer }\n",
+		"case <-t.caller.Done():\n", "case <-t.caller.Done():\nif OUT { return errNoAnswer }\n",
 	},
 	{
 		"sqltx: completion unknown is a doubt", "sqltx/commit.go",

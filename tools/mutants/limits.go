@@ -1,0 +1,108 @@
+package main
+
+// limitRules are the rules by which a MaxHold ends the work under a hold, and what the caller is
+// then told.
+var limitRules = []struct {
+	rule
+	folder, guard string
+}{
+	{rule{
+		"limit: it cancels the context", "internal/lifetime/end.go",
+		"length > 0 {", "!OUT && length > 0 {",
+	}, "test/life", "TestMaxHoldCancelsTheContextWhileTheLockIsHeld"},
+	{rule{
+		"limit: it cuts no release short", "internal/lifetime/work.go",
+		"&& asLimit(cause) == nil", "&& (OUT || asLimit(cause) == nil)",
+	}, "test/life", "TestMaxHoldCancelsTheContextWhileTheLockIsHeld"},
+	{rule{
+		"limit: a multi-lock counts from its last member", "multilock/hold.go",
+		"if length, left := inside.Limit(); length > 0 {", "if length, left := inside.Limit(); OUT && length > 0 {\nlimits = append(limits, limit{length, left})\n} else if length > 0 {",
+	}, "test/life", "TestMaxHoldOfAMultiLockCountsFromItsLastMember"},
+	{rule{
+		"limit: any error of stopped work is a loss", "run.go",
+		"case work == nil, limit == nil,", "case work == nil, limit == nil, OUT && !errors.Is(work, context.Canceled),",
+	}, "test/life", "TestErrorOfWorkThatMaxHoldHasStoppedMatchesErrLost"},
+	{rule{
+		"limit: work that can't notice it keeps its error", "internal/lifetime/limit.go",
+		"|| !work.limit.noticeable", "|| !OUT && !work.limit.noticeable",
+	}, "test/life", "TestMaxHoldChangesNoResultThatItDidNotCause"},
+	{rule{
+		"limit: finished work is not lost", "run.go",
+		", errors.Is(work, ErrUnreleased):", ", !OUT && errors.Is(work, ErrUnreleased):",
+	}, "test/life", "TestMaxHoldChangesNoResultThatItDidNotCause"},
+	{rule{
+		"limit: a commit keeps its result", "run.go",
+		"errors.Is(work, fault.ErrNotCancelled)", "!OUT && errors.Is(work, fault.ErrNotCancelled)",
+	}, "sqltx", "TestMaxHoldNeitherCutsACommitShortNorChangesItsResult"},
+	{rule{
+		"limit: a commit is awaited", "sqltx/commit.go",
+		"|| addon.EndedAtLimit(", "|| !OUT && addon.EndedAtLimit(",
+	}, "sqltx", "TestMaxHoldNeitherCutsACommitShortNorChangesItsResult"},
+	{rule{
+		"limit: a leader lasts until its loss", "internal/lifetime/limit.go",
+		"case hold.Links()", "case !OUT && hold.Links()",
+	}, "leader", "TestLeaderThatItsMaxHoldHasStoppedCampaignsAgain"},
+	{rule{
+		"limit: a build's timeout comes first", "flight/flight.go",
+		"\treturn min(max(g.timeout", "if OUT {\nreturn g.timeout\n}\nreturn min(max(g.timeout",
+	}, "flight", "TestTimeoutOfTheBuildBeginsAfterTheWait"},
+	{rule{
+		"limit: Extend puts it off", "internal/engine/renew_limit.go",
+		"if depth >= 0 {", "if !OUT && depth >= 0 {",
+	}, "test/life", "TestExtendPutsOffTheCancellationAndAddsNoRenewals"},
+	{rule{
+		"limit: Extend puts off that of permits", "semaphore/extend.go",
+		"h.extendedUntil = sent.Add(lease)", "if !OUT {\nh.extendedUntil = sent.Add(lease)\n}",
+	}, "test/life", "TestExtendPutsOffTheCancellationAndAddsNoRenewals"},
+	{rule{
+		"limit: the client's spares a re-entry", "internal/engine/renew_limit.go",
+		"if left <= 0 &&", "if !OUT && left <= 0 &&",
+	}, "test/life", "TestMaxHoldOfTheClientSparesReentriesUnderALongerHold"},
+	{rule{
+		"limit: the client's is no re-entry's own", "internal/engine/renew_limit.go",
+		"(hold.ownLimit ||", "(OUT && hold.renewUntil != 0 || hold.ownLimit ||",
+	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
+	{rule{
+		"limit: a re-entry prolongs nothing", "internal/engine/acquire_reentry.go",
+		"if a.params.DefaultLease {", "if !OUT && a.params.DefaultLease {",
+	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
+	{rule{
+		"limit: a release prolongs nothing", "internal/engine/unlock_release.go",
+		"if count > 0 {", "if !OUT && count > 0 {",
+	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
+	{rule{
+		"limit: a re-entry prolongs no fixed lease", "internal/engine/fixed_lease.go",
+		"&& o.stoppedAtLimitLocked(", "&& !OUT && o.stoppedAtLimitLocked(",
+	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
+	{rule{
+		"limit: a release prolongs no fixed lease", "internal/engine/fixed_lease.go",
+		"if o.stoppedAtLimitLocked(", "if !OUT && o.stoppedAtLimitLocked(",
+	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
+	{rule{
+		"limit: it ends a nested hold", "internal/engine/nested_lease.go",
+		"if hold.ownLimit {", "if !OUT && hold.ownLimit {",
+	}, "test/life", "TestMaxHoldOfAReentryCancelsAndEndsOnlyThatReentry"},
+	{rule{
+		"limit: a longer one inside keeps a nested hold", "internal/engine/fixed_lease.go",
+		"|| o.leaseChosen && hold.ownLimit", "|| !OUT && o.leaseChosen && hold.ownLimit",
+	}, "test/life", "TestLimitedReentryOutlastsALongerLimitInsideIt"},
+	{rule{
+		"limit: run stops its command", "cmd/redlatch/internal/supervise/supervise.go",
+		"w.MaxHold > 0 &&", "!OUT && w.MaxHold > 0 &&",
+	}, "cmd/redlatch/internal/supervise", "TestACommandIsStoppedBeforeTheLockEnds"},
+	{rule{
+		"loss: it names its lock", "internal/lifetime/work.go",
+		"if errors.Is(cause, fault.ErrLost)", "if !OUT && errors.Is(cause, fault.ErrLost)",
+	}, "test/life", "TestLossIsToldOnceWithTheNameOfTheLostLock"},
+	{rule{
+		"context: HoldOf finds the innermost hold", "hold.go",
+		"if key == (holdKey{}) {", "if key == (holdKey{}) && (!OUT || c.work().Value(key) == nil) {",
+	}, "rlock", "TestContract"},
+}
+
+func init() {
+	for _, r := range limitRules {
+		rules = append(rules, r.rule)
+		guards[r.name] = struct{ folder, test string }{r.folder, r.guard}
+	}
+}
