@@ -104,7 +104,7 @@ func TestTroubleshootingQuotesWhatTheToolSays(t *testing.T) {
 		return err
 	}))
 	for _, file := range []string{
-		"internal/replication/errors.go", "internal/fault/fault.go", "internal/lifetime/end.go", "internal/engine/loss.go",
+		"internal/replication/errors.go", "internal/fault/fault.go", "internal/lifetime/end.go", "internal/lifetime/limit.go", "internal/engine/loss.go",
 		"internal/engine/unlock_force.go", "internal/session/eviction.go", "semaphore/hold.go", "fencedlock/gate/gate.go",
 		"internal/conn/explain.go", "internal/conn/lookup.go", "internal/topology/dial.go", "internal/session/credit.go",
 		"internal/conn/errors.go", "internal/engine/acquire_shared.go", "internal/topology/rights.go",
