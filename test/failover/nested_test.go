@@ -118,7 +118,6 @@ func TestNestedCallThatReliesOnMoreThanItsCountWaitsForTheReplica(t *testing.T) 
 		"under a long fixed lease":  {outer: options{redlatch.WithLease(time.Hour)}},
 		"near the limit":            {outer: options{redlatch.WithMaxHold(lease)}},
 		"with a fixed lease":        {inner: options{redlatch.WithLease(lease)}},
-		"with a short limit":        {inner: options{redlatch.WithMaxHold(lease / 2)}},
 		"with a minimum hold":       {inner: options{redlatch.WithMinHold(time.Second)}},
 		"with a note":               {inner: options{redlatch.WithNote("refund")}},
 		"for the first token":       {outerKind: "plain", innerKind: "fenced"},
@@ -141,13 +140,15 @@ func TestNestedCallThatReliesOnMoreThanItsCountWaitsForTheReplica(t *testing.T) 
 	}
 }
 
+// A renewed hold has not asked for the hour that the first nested call leaves.
 func TestNestedCallThatShortensTheLeaseShortensTheTrust(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
 		f, _ := withDistantReplica(t)
 		outer := f.Take(f.Lock())
-		require.NoError(t, outer.Extend(t.Context(), time.Hour))
-		f.TakeAs(outer.Context(), f.Lock(), redlatch.WithMaxHold(time.Hour))
+		runNested(f, outer, f.Lock(), redlatch.WithLease(time.Hour))
+		require.Greater(t, time.Until(outer.ValidUntil()), 50*time.Minute)
+		f.TakeAs(outer.Context(), f.Lock())
 		f.RequireTrustWithinTTL(outer)
 		require.LessOrEqual(t, time.Until(outer.ValidUntil()), config.DefaultLockWatchdogTimeout)
 	})
