@@ -18,7 +18,7 @@ var tableRules = []struct {
 	{rule{
 		"join: a failure ends the transaction within its turn", "sqltx/join.go",
 		"\treturn t.endOnFailure(",
-		"if OUT {\nerr := t.runPart(ctx, lock, fn)\n<-turn\nturn <- struct{}{}\nreturn err\n}\nreturn t.endOnFailure(",
+		"if OUT {\nerr := t.runPart(ctx, lock, fn)\nleave()\n_, again, _ := addon.EnterUnit(context.WithoutCancel(ctx))\nagain()\nreturn err\n}\nreturn t.endOnFailure(",
 	}, "sqltx", "TestNoJoinStartsAfterAFailedOne"},
 	{rule{
 		"join: Run matches the first failure", "sqltx/state.go",
