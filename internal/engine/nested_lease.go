@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -69,8 +70,12 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 			o.lease = shortestRest
 			o.leaseChosen = true
 		}
+		if !nested.watched { // the renewals of other holds overwrite the lease that events report
+			nested.Lease = min(nested.Lease, nested.fixedUntil.Sub(nested.Since))
+		}
 		e.leaveEntryAfterMarginLocked(nested)
-		why := lifetime.Expired(nil, nested.watched, !nested.watched)
+		why := fmt.Errorf("%w; only this nested hold has ended, and the outer hold still has the lock",
+			lifetime.Expired(nil, nested.watched, !nested.watched))
 		e.loseSomeLocked(o, why, func(hold *Hold) bool { return hold == nested })
 	}
 }
@@ -80,7 +85,6 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 func (e *Engine) leaveEntryAfterMarginLocked(hold *Hold) {
 	if entry := e.holders.entries[hold]; entry != nil {
 		delete(e.holders.entries, hold)
-		own := min(hold.Lease, hold.fixedUntil.Sub(hold.Since)) // the renewals of other holds overwrite Lease
-		time.AfterFunc(own-e.cfg.Trust(own), entry.Leave)
+		time.AfterFunc(hold.Lease-e.cfg.Trust(hold.Lease), entry.Leave)
 	}
 }

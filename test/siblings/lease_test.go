@@ -94,3 +94,15 @@ func TestLeasesOfNestedCallsDoNotPileUp(t *testing.T) {
 		assert.LessOrEqual(w, time.Until(outer.ValidUntil()), time.Minute)
 	})
 }
+
+// An operator who reads of a loss must not suspect two owners.
+func TestLogOfAnExpiredNestedHoldNamesItsOwnLease(t *testing.T) {
+	inWorld(t, func(w world) {
+		lock := w.lock("account")
+		outer := fixture.Take(w, lock)
+		require.ErrorIs(w, redlatch.Run(outer.Context(), lock, holdsUp, redlatch.WithLease(15*time.Second)), redlatch.ErrLost)
+		time.Sleep(time.Second)
+		assert.Contains(w, w.log.String(), "the outer hold still has the lock")
+		assert.Contains(w, w.log.String(), "lease=15s")
+	})
+}
