@@ -40,7 +40,7 @@ var wrongArguments = map[string]string{
 	"run --grace -1s job -- ls":                 "--grace is -1s",
 	"run --lease 1us job -- ls":                 "--lease is 1µs; must be between 100ms and 100 years",
 	"run --lease 9s --max-hold 9s j -- ls":      "use only one of them",
-	"run --grace 11s job -- ls":                 "--grace is 11s; must be at most a third of the lease (30s)",
+	"run --grace 11s job -- ls":                 "--grace is 11s; must be at most 10s, a third of --watchdog-timeout",
 	"run --watchdog-timeout 1ms j -- ls":        "--watchdog-timeout is 1ms; must be between",
 	"run --redis nowhere job -- ls":             `--redis is "nowhere"`,
 	"run --username me job -- ls":               "--username is set without a password",
