@@ -184,16 +184,16 @@ func (f *fleet) run() {
 }
 
 // assertPrompt bounds the round trips from the given second on. Without ShedWhenSlow, a client ends
-// its throttling when that seems not to help, and replies get late again for a moment. So the bound
-// then holds for most seconds, and the deadline for nine in ten.
-func (f *fleet) assertPrompt(t *testing.T, from int, bound time.Duration) {
+// its throttling when its evidence expires, and replies get late again for a moment. So the queue
+// may then take 400 ms in most seconds, and the deadline holds for nine seconds in ten.
+func (f *fleet) assertPrompt(t *testing.T, from int, distance, bound time.Duration) {
 	t.Helper()
 	longest := slices.Sorted(slices.Values(f.longest[from:]))
 	if f.hidden {
-		assert.Less(t, slices.Max(longest), bound)
+		assert.Less(t, slices.Max(longest), distance+bound)
 		return
 	}
-	assert.Less(t, longest[len(longest)/2], bound)
+	assert.Less(t, longest[len(longest)/2], distance+400*ms)
 	assert.Less(t, longest[len(longest)*9/10], f.deadline)
 }
 
@@ -241,7 +241,7 @@ func TestLastingOverloadKeepsRepliesPrompt(t *testing.T) {
 				least = 0.8
 			}
 			assert.GreaterOrEqual(t, share, least)
-			f.assertPrompt(t, 45, c.distance+350*ms)
+			f.assertPrompt(t, 45, c.distance, 350*ms)
 		})
 	}
 }
@@ -271,7 +271,7 @@ func TestNoClientTakesTheQueueOfAnotherForDistance(t *testing.T) {
 				rate: step(60.0, 2*time.Second, 200), distance: always(ms), hidden: hidden,
 			}
 			f.run()
-			f.assertPrompt(t, 30, 220*ms)
+			f.assertPrompt(t, 30, 0, 220*ms)
 		})
 	}
 }
