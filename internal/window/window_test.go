@@ -40,7 +40,7 @@ func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
 		assert.Equal(t, NotBusy, r.come(50*ms, 2*time.Second, 200), "the replies after a stall")
 		assert.Equal(t, TooLate, r.come(time.Second, 1200*ms, 120))
 		assert.Equal(t, TooLate, r.come(10*time.Second, 150*ms, 15), "a shorter queue carries as much")
-		assert.Equal(t, NotBusy, r.come(3100*ms, 200*ms, 1), "a slow route carries less")
+		assert.Equal(t, NotBusy, r.come(3100*ms, 300*ms, 1), "a slow route stays slow")
 	}
 }
 
