@@ -50,7 +50,7 @@ random: ## run the tests that draw their input with a new seed, or with SEED=n
 	export REDLATCH_SEED=$$seed RAPID_SEED=$$seed; \
 	$(call tested,.,random,$(TESTFLAGS) $$(scripts/packages-with.sh 'rapid[.]Check|seed[.]Of'))
 
-harm: ## compare load shedding with ShedNever in SITUATIONS=n new situations, or from SEED=n on
+harm: ## look for harm by load shedding in SITUATIONS=n new situations, or from SEED=n on
 	@REDLATCH_SEED=$(or $(SEED),$$((RANDOM * 32768 + RANDOM + 1))) GOGC=300 go test -count=1 -v -timeout 3h \
 		-run DoesNoHarm ./test/overload -situations $(SITUATIONS) $(ARGS) | grep -vE '^ *(=== |--- PASS)'
 

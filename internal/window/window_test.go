@@ -44,6 +44,35 @@ func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
 	}
 }
 
+func TestEvidenceExpiresWhileTheWindowIsInDoubt(t *testing.T) {
+	t.Parallel()
+	r := replies{sizer: New(false, lease).sizer}
+	r.come(time.Second, ms, 1)
+	r.come(time.Second, 1200*ms, 120)
+	for range 3 {
+		for range 3 {
+			r.come(70*ms, 200*ms, 2) // each reply adds 100 ms of doubt
+			r.come(time.Second, 150*ms, 15)
+			require.True(t, r.load.congested(r.now), "a cut can shorten this queue")
+		}
+		r.come(80*ms, 200*ms, 2)
+		r.come(time.Second, 150*ms, 15)
+		require.False(t, r.load.congested(r.now), "expired evidence does not come back by itself")
+		r.come(10*ms, 200*ms, 20)
+		assert.Equal(t, 40, r.size(r.now))
+		r.come(10*ms, 710*ms, 70)
+		assert.Less(t, r.size(r.now), 20, "one late reply is new evidence")
+	}
+}
+
+func TestRepliesThatStayLateAreNoNewEvidence(t *testing.T) {
+	t.Parallel()
+	r := replies{sizer: New(false, lease).sizer}
+	r.come(time.Second, ms, 1)
+	assert.Equal(t, TooLate, r.come(time.Second, 1200*ms, 120))
+	assert.Equal(t, NotBusy, r.come(3100*ms, 750*ms, 1))
+}
+
 func TestReportEnds(t *testing.T) {
 	t.Parallel()
 	r := replies{sizer: New(false, lease).sizer}

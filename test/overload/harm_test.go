@@ -20,6 +20,7 @@ import (
 
 // The judges in this file check that a protection harms no service that would do well without it.
 // Each draws situations from seeds, and runs the same arrivals with the default and with ShedNever.
+// A further judge, in recovery_test.go, compares clients after a trouble with new clients.
 
 var situations = flag.Uint64("situations", size.Of[uint64](0, 40),
 	"how many situations to draw, or 0 for the chosen seeds; contended locks take longer, and get a fifth")

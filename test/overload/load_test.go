@@ -130,6 +130,7 @@ type load struct {
 	pause    time.Duration // of a pool's worker before each call, on average
 	seed     uint64        // 0: that of the test
 	hurry    hurry
+	ended    func() bool // cuts the phases short; may be nil
 }
 
 // hurry gives some requests of a load, or some workers of a pool, less time and no work.
@@ -175,6 +176,9 @@ func (s *site) offer(l load) (all requests) {
 	for _, p := range l.phases {
 		for phaseEnd += p.length; at < phaseEnd; at += time.Duration(random.ExpFloat64() / p.rate * float64(sec)) {
 			time.Sleep(time.Until(began.Add(at)))
+			if l.ended != nil && l.ended() {
+				break
+			}
 			r := &request{name: "item:" + strconv.Itoa(len(all)), client: random.IntN(len(s.clients)), arrived: at}
 			r.hurried = l.hurry.applies(len(all))
 			if l.name != nil {

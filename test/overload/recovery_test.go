@@ -1,0 +1,93 @@
+package overload_test
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/redlatch/redlatch/internal/testkit/fixture"
+)
+
+// These seeds fail if the evidence of late replies never expires. See chosenSituations.
+var chosenEpisodes = map[string][]uint64{"plain": {69}, "fair": {31}, "grouped": {67}, "permit": {159}}
+
+func TestPastTroubleDoesNoHarm(t *testing.T) {
+	t.Parallel()
+	judgeEach(t, *situations, chosenEpisodes, func(t *testing.T, seed uint64, kind string) (verdict, float64) {
+		e := drawEpisode(seed)
+		e.kind = cmp.Or(kind, e.kind)
+		return e.judge(t)
+	})
+}
+
+// Replies miss the narrow window's target, but are so quick that throttling seems to help.
+func TestWindowWidensOnASlowerRouteAfterASpike(t *testing.T) {
+	t.Parallel()
+	for name, e := range map[string]episode{
+		"IdleServer":         {after: []time.Duration{60 * ms}},
+		"BesideOtherScripts": {after: []time.Duration{60 * ms}, neighbour: true},
+		"WithReplica":        {after: []time.Duration{25 * ms}, replica: true},
+		"UnevenRoute":        {after: []time.Duration{100 * ms, 70 * ms, 100 * ms, 35 * ms}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e.kind, e.clients, e.rate, e.limit = "plain", 1, 100, 300*ms
+			e.before, e.trouble, e.lasts, e.delay = ms, "spike", 2*sec, 600*ms
+			v, _ := e.judge(t)
+			assert.Equal(t, unharmed, v)
+		})
+	}
+}
+
+// judge compares the clients that have lived through the trouble with new ones. A slower median is
+// a slight harm.
+func (e episode) judge(t *testing.T) (verdict, float64) {
+	var old, fresh requests
+	fixture.Virtual(t, func(t *testing.T) { old, fresh = e.run(t) })
+	finished := func(r *request) bool { return r.finished }
+	done, possible := float64(old.count(finished)), float64(fresh.count(finished))
+	loss := max(possible-done, 0) / float64(len(fresh))
+	report := fmt.Sprintf("of %d calls, old clients finish %v with a median of %v, and new clients %v with %v: %v",
+		len(fresh), done, old.medianWait(), possible, fresh.medianWait(), e)
+	switch fewer := done < 0.95*possible; {
+	case possible < 0.9*float64(len(fresh)):
+		return failsAnyway, 0
+	case fewer && e.leftToTheSetting(fresh):
+		t.Logf("a busy server's grants take over half of the budget: %s", report)
+		return excused, loss
+	case fewer:
+		t.Error(report)
+		return harmed, loss
+	case old.medianWait() > fresh.medianWait()*3/2+5*ms:
+		t.Log(report)
+		return slightlyHarmed, loss
+	default:
+		return unharmed, 0
+	}
+}
+
+// leftToTheSetting reports whether the route alone makes replies late, at a server that can report
+// itself busy. The clients then find new evidence of an overload, with or without the trouble.
+func (e episode) leftToTheSetting(fresh requests) bool {
+	late := fresh.count(func(r *request) bool { return r.granted-r.arrived > min(e.limit, 1500*ms)/2 })
+	return (e.usage > 0 || e.neighbour) && late > len(fresh)/100
+}
+
+// medianWait is the median time until the grant, of the requests that have finished.
+func (all requests) medianWait() time.Duration {
+	var waits []time.Duration
+	for _, r := range all {
+		if r.finished {
+			waits = append(waits, r.granted-r.arrived)
+		}
+	}
+	if len(waits) == 0 {
+		return 0
+	}
+	slices.Sort(waits)
+	return waits[len(waits)/2].Round(ms)
+}

@@ -1,0 +1,25 @@
+package main
+
+import "maps"
+
+// These are the rules that let a client recover from a trouble that has passed.
+var recoveryRules = []rule{
+	{
+		"recovery: the evidence of late replies expires", "internal/window/load.go",
+		"&& l.doubt < maxDoubt", "&& (OUT || l.doubt < maxDoubt)",
+	},
+	{
+		"recovery: a late reply is new evidence", "internal/window/load.go",
+		"case l.lateSince == 0 || r.trip > budget:", "case !OUT && l.lateSince == 0 || r.trip > budget:",
+	},
+}
+
+var recoveryGuards = map[string]struct{ folder, test string }{
+	"recovery: the evidence of late replies expires": {"test/overload", "TestWindowWidensOnASlowerRouteAfterASpike"},
+	"recovery: a late reply is new evidence":         {"internal/window", "TestEvidenceExpiresWhileTheWindowIsInDoubt"},
+}
+
+func init() {
+	rules = append(rules, recoveryRules...)
+	maps.Copy(guards, recoveryGuards)
+}
