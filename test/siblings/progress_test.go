@@ -3,6 +3,7 @@ package siblings
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -37,6 +38,25 @@ func TestMultiLocksBesideANestedWorkerFinishAsWithoutTheHold(t *testing.T) {
 				alone := timed(w, func() error { return workers(bg) })
 				assert.Less(w, timed(w, func() error { return under(multilock.New(held...), workers) }), 3*alone)
 			})
+		})
+	}
+}
+
+func TestCrowdOfTransfersUnderAHoldFinishes(t *testing.T) {
+	for seed := range uint64(2) {
+		inWorld(t, func(w world) {
+			w.relay.Delay(ms/2, ms/2)
+			accounts := make([]redlatch.Locker, 10)
+			for i := range accounts {
+				accounts[i] = w.lock(fmt.Sprint("account:", i))
+			}
+			rnd := rand.New(rand.NewPCG(seed, 1))
+			transfers := make([]work, 100)
+			for i := range transfers {
+				order := rnd.Perm(len(accounts))
+				transfers[i] = locked(multilock.New(accounts[order[0]], accounts[order[1]]), sleep(20*ms))
+			}
+			assert.Less(w, timed(w, func() error { return under(multilock.New(accounts...), together(transfers...)) }), 15*time.Second)
 		})
 	}
 }
