@@ -2,6 +2,7 @@ package siblings
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -114,5 +115,39 @@ func TestRenewedReadProlongsTheReadAroundIt(t *testing.T) {
 		job := locked(read, inTurn(locked(read, sleep(45*time.Second)), sleep(time.Second)), forASecond)
 		assert.NoError(w, job(bg))
 		assert.NoError(w, under(write, job))
+	})
+}
+
+// A multi-lock takes its later members by single attempts, or in a batch.
+func TestOverlappingReadsOfSeveralLocksDoNotStarveASiblingsWrite(t *testing.T) {
+	for _, size := range []int{2, 4} {
+		inWorld(t, func(w world) {
+			var reads, writes []redlatch.Locker
+			for i := range size {
+				lock := rwlock.New(w.client, fmt.Sprint("prices:", i))
+				reads, writes = append(reads, lock.Read()), append(writes, lock.Write())
+			}
+			ctx := fixture.Take(w, multilock.New(writes...)).Context()
+			stops := make([]func(), 4)
+			for i := range stops {
+				stops[i] = meanwhile(ctx, 1, locked(multilock.New(reads...), sleep(200*ms)))
+				time.Sleep(53 * ms)
+			}
+			assert.NoError(w, redlatch.Run(ctx, writes[size-1], nothing, redlatch.WithWait(5*time.Second)))
+			for _, stop := range stops {
+				stop()
+			}
+		})
+	}
+}
+
+func TestPreferredReaderDoesNotYieldToASiblingsWrite(t *testing.T) {
+	withBothSides(t, func(w world, read, write redlatch.Locker) {
+		ctx := fixture.Take(w, write).Context()
+		reenterElsewhere(w, ctx, read)
+		fixture.StartAs(w, ctx, write)
+		time.Sleep(time.Second)
+		preferred := rwlock.New(w.client, "prices", rwlock.PreferReaders()).Read()
+		assert.Less(w, timed(w, func() error { return together(locked(preferred, nothing))(ctx) }), 10*ms)
 	})
 }
