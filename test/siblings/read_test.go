@@ -151,3 +151,16 @@ func TestPreferredReaderDoesNotYieldToASiblingsWrite(t *testing.T) {
 		assert.Less(w, timed(w, func() error { return together(locked(preferred, nothing))(ctx) }), 10*ms)
 	})
 }
+
+// Each renewal overlaps a request that repeats the write lease.
+func TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold(t *testing.T) {
+	withBothSides(t, func(w world, read, write redlatch.Locker) {
+		w.relay.Delay(100*ms, 100*ms)
+		outer := fixture.Take(w, write)
+		reading := fixture.TakeAs(w, outer.Context(), read, redlatch.WithLease(time.Hour))
+		for lease := time.Hour; lease > 57*time.Minute; lease -= time.Second {
+			require.NoError(w, reading.Extend(bg, lease))
+		}
+		assert.NoError(w, outer.Err())
+	})
+}

@@ -34,7 +34,7 @@ var reentryRules = []rule{
 	},
 	{
 		"lease: Extend shortens both sides", "internal/engine/hold_extend.go",
-		"if h.mode() == lease.Shared {", "if !OUT && h.mode() == lease.Shared {",
+		"if h.mode() == lease.Shared &&", "if !OUT && h.mode() == lease.Shared &&",
 	},
 	{
 		"re-entry: held members come last", "internal/ref/locker.go",
