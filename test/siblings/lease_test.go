@@ -10,6 +10,7 @@ import (
 
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/multilock"
 )
 
 var forASecond, forAMinute = redlatch.WithLease(time.Second), redlatch.WithLease(time.Minute)
@@ -104,5 +105,22 @@ func TestLogOfAnExpiredNestedHoldNamesItsOwnLease(t *testing.T) {
 		time.Sleep(time.Second)
 		assert.Contains(w, w.log.String(), "the outer hold still has the lock")
 		assert.Contains(w, w.log.String(), "lease=15s")
+	})
+}
+
+func TestNestedLeaseDoesNotPutOffTheOuterLimit(t *testing.T) {
+	eachExclusive(t, func(w world, lock redlatch.Locker) {
+		began := time.Now()
+		_ = redlatch.Run(bg, lock, locked(lock, holdsUp, forAMinute), redlatch.WithMaxHold(2*time.Second))
+		assert.InDelta(w, 2, time.Since(began).Seconds(), 0.3)
+	})
+}
+
+// The requested lease is shorter than the provisional one.
+func TestMultiLockWithAShortLeaseSendsNoAlert(t *testing.T) {
+	inWorld(t, func(w world) {
+		scripts := countScripts(w.relay)
+		fixture.Take(w, multilock.New(w.batched(2)...), forASecond)
+		assert.EqualValues(w, 4, scripts.Load())
 	})
 }

@@ -85,6 +85,23 @@ var siblingRules = []struct {
 		"if hold.watched && !other", "if !OUT && hold.watched && !other",
 	}, guard: "TestRenewedReadProlongsTheReadAroundIt"},
 	{rule: rule{
+		"siblings: a multi-lock follows that order only briefly", "multilock/sequential.go",
+		"budget = min(budget, maxReversedWait)", "if !OUT {\nbudget = min(budget, maxReversedWait)\n}",
+	}, guard: "TestCrowdOfTransfersUnderAHoldFinishes"},
+	{rule: rule{
+		"siblings: a waiting multi-lock's reads yield", "internal/engine/acquire_siblings.go",
+		"|| params.Within != 0", "|| !OUT && params.Within != 0",
+	}, guard: "TestOverlappingReadsOfSeveralLocksDoNotStarveASiblingsWrite"},
+	{rule: rule{
+		"siblings: a repeated write lease renews", "internal/engine/hold_extend.go",
+		"o.leastLeaseLocked(o.holds, now), shortestRest)",
+		"o.leastLeaseLocked(o.holds, now), shortestRest)\nif OUT {\nrest = o.leaseForValidityLocked(now)\n}",
+	}, guard: "TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold"},
+	{rule: rule{
+		"siblings: a multi-lock's lease is not an Extend", "internal/acquire/first_lease.go",
+		"return ctx.Value(", "return !OUT && ctx.Value(",
+	}, guard: "TestNestedLeaseDoesNotPutOffTheOuterLimit"},
+	{rule: rule{
 		"siblings: a build under a hold looks again", "flight/group.go",
 		"return f.build(ctx, buildIfMissing(get, build))",
 		"\nif OUT {\nreturn f.build(ctx, build)\n}\nreturn f.build(ctx, buildIfMissing(get, build))",
