@@ -14,6 +14,9 @@ const (
 	smallestDrainPace = 64
 )
 
+// burstPace is the size after Pace.RestartLocked.
+const burstPace = 32
+
 // Each clean-up that succeeds adds one of these steps to the size. So a full round doubles the
 // size, adds a quarter, or adds a sixteenth.
 const (
@@ -53,6 +56,10 @@ func (p *Pace) SizeLocked() int {
 		return int(p.size)
 	}
 }
+
+// RestartLocked lowers the size for a burst of clean-ups that has no other pace. A full round could
+// take so long that the client gives up its connections, and so causes the same burst again.
+func (p *Pace) RestartLocked() { p.size = min(p.size, burstPace) }
 
 // ReducedLocked reports whether fewer clean-ups than usual may be in flight.
 func (p *Pace) ReducedLocked() bool { return p.SizeLocked() < p.most }

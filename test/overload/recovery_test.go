@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
@@ -90,4 +91,26 @@ func (all requests) medianWait() time.Duration {
 	}
 	slices.Sort(waits)
 	return waits[len(waits)/2].Round(ms)
+}
+
+// Without a replica, the client keeps tracking its releases, and repeats them all when its
+// connection breaks. If that silences the next connection too, it repeats them again.
+func TestRepeatedReleasesDoNotKeepASlowServerOverloaded(t *testing.T) {
+	t.Parallel()
+	fixture.Virtual(t, func(t *testing.T) {
+		s, servers := withReplica(t)
+		s.open(1)
+		servers.Replicas()[0].Kill(t)
+		time.Sleep(2 * failoverPause)
+		calls := s.offer(load{phases: []phase{{100, 6 * sec}}, deadline: 10 * sec})
+		require.Zero(t, calls.failed())
+
+		s.relay.LimitScripts(200)
+		s.scripts.Store(0)
+		s.relay.Cut()
+		time.Sleep(10 * sec)
+		require.GreaterOrEqual(t, s.scripts.Swap(0), int64(len(calls)))
+		time.Sleep(10 * sec)
+		assert.Zero(t, s.scripts.Load())
+	})
 }

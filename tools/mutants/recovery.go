@@ -12,10 +12,15 @@ var recoveryRules = []rule{
 		"recovery: a late reply is new evidence", "internal/window/load.go",
 		"case l.lateSince == 0 || r.trip > budget:", "case !OUT && l.lateSince == 0 || r.trip > budget:",
 	},
+	{
+		"recovery: repeated releases start slowly", "internal/engine/resolver.go",
+		"w.pace.RestartLocked()", "if !OUT {\nw.pace.RestartLocked()\n}",
+	},
 }
 
 var recoveryGuards = map[string]struct{ folder, test string }{
 	"recovery: the evidence of late replies expires": {"test/overload", "TestWindowWidensOnASlowerRouteAfterASpike"},
+	"recovery: repeated releases start slowly":       {"test/overload", "TestRepeatedReleasesDoNotKeepASlowServerOverloaded"},
 	"recovery: a late reply is new evidence":         {"internal/window", "TestEvidenceExpiresWhileTheWindowIsInDoubt"},
 }
 
