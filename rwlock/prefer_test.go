@@ -30,7 +30,7 @@ func blockWriter(t *testing.T, l *rwlock.Lock) (finish func()) {
 	writer.Go(func() { assert.NoError(t, holdFor(t, l.Write(), 0)) })
 	time.Sleep(100 * time.Millisecond)
 	return func() {
-		assert.NoError(t, long.Unlock(t.Context()))
+		require.NoError(t, long.Unlock(t.Context()))
 		writer.Wait()
 	}
 }

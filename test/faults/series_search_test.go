@@ -29,6 +29,7 @@ func TestResultsAtABusyLockTellWhetherItWasHeld(t *testing.T) {
 	base := seed.Of(t)
 	for round := range size.Of(8, 200) {
 		t.Run(strconv.Itoa(round), func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				b := &busyLock{T: t, random: rand.New(rand.NewPCG(base, uint64(round))), trouble: busyTrouble(round / 2 % 4)} //nolint:gosec // round is small
 				b.run(round%2 == 1)

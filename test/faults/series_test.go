@@ -62,6 +62,7 @@ func newDistant(t *testing.T) *fixture.Fixture {
 func eachSeries(t *testing.T, name string, test func(s *series)) {
 	for _, kind := range passingKinds {
 		t.Run(name+"/"+kind.name, func(t *testing.T) {
+			t.Parallel()
 			fixture.Virtual(t, func(t *testing.T) {
 				s := &series{Fixture: newDistant(t), kind: kind}
 				s.lock = kind.of(s.Client)

@@ -189,7 +189,7 @@ func (o *owner) kept(c call, holds []*hold) (p promise) {
 		if h.watched {
 			p.most = latest(p.most, c.ended.Add(watchdog))
 		}
-		if h.watchedUntil() == never && !h.mayBeFixed && !h.expired && !h.ended {
+		if h.watchedUntil().Equal(never) && !h.mayBeFixed && !h.expired && !h.ended {
 			p = longer(p, c.lease(watchdog))
 		}
 	}

@@ -174,7 +174,11 @@ func (p *program) call(parent *visit, pool []int, depth int) work {
 	case shape < 2 && depth < 2:
 		body = inTurn(body, p.call(v, append(p.rankedAbove(held), v.locks[0]), depth+1))
 	case shape == 2 && depth < 2:
-		body = together(p.call(v, v.locks, 2), p.call(v, v.locks, 2), p.call(v, v.locks, 2))
+		children := make([]work, 3)
+		for i := range children {
+			children[i] = p.call(v, v.locks, 2)
+		}
+		body = together(children...)
 	case shape == 3:
 		opts = append(opts, redlatch.WithLease(time.Duration(1+p.rnd.IntN(5))*time.Second))
 	case shape == 4 && depth == 0 && p.rnd.IntN(2) == 0:

@@ -33,7 +33,7 @@ func TestFinishedNestedCallNeitherShortensNorRestartsTheOuterLease(t *testing.T)
 		require.NoError(w, outer.Err())
 		requireTaken(w, lock)
 		time.Sleep(3 * time.Second)
-		assert.ErrorIs(w, outer.Err(), redlatch.ErrLost)
+		require.ErrorIs(w, outer.Err(), redlatch.ErrLost)
 	})
 }
 
@@ -71,8 +71,8 @@ func TestExtendShortensItsHoldAndThoseInsideButNoneAround(t *testing.T) {
 		inner := fixture.TakeAs(w, middle.Context(), lock, forAMinute)
 		require.NoError(w, middle.Extend(bg, time.Second))
 		time.Sleep(2 * time.Second)
-		assert.ErrorIs(w, middle.Err(), redlatch.ErrLost)
-		assert.ErrorIs(w, inner.Err(), redlatch.ErrLost)
+		require.ErrorIs(w, middle.Err(), redlatch.ErrLost)
+		require.ErrorIs(w, inner.Err(), redlatch.ErrLost)
 		time.Sleep(50 * time.Second)
 		require.NoError(w, outer.Err())
 		requireTaken(w, lock)
@@ -82,8 +82,8 @@ func TestExtendShortensItsHoldAndThoseInsideButNoneAround(t *testing.T) {
 func TestNestedCallProlongsANestedLeaseAroundIt(t *testing.T) {
 	eachExclusive(t, func(w world, lock redlatch.Locker) {
 		job := locked(lock, inTurn(locked(lock, sleep(40*time.Second)), sleep(5*time.Second)), forASecond)
-		assert.NoError(w, job(bg))
-		assert.NoError(w, under(lock, job))
+		require.NoError(w, job(bg))
+		require.NoError(w, under(lock, job))
 	})
 }
 

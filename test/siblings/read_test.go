@@ -51,7 +51,7 @@ func TestReadsAndWritesNeverWaitForThemselves(t *testing.T) {
 				callback := func(ctx context.Context) error {
 					return redlatch.Run(ctx, outer, after(10*ms, func(context.Context) error { return locked(inner, sleep(10*ms))(ctx) }))
 				}
-				assert.NoError(w, under(write, together(times(3, children), times(3, callback), times(2, locked(write, nothing)))))
+				require.NoError(w, under(write, together(times(3, children), times(3, callback), times(2, locked(write, nothing)))))
 			}
 		}
 	})
@@ -62,7 +62,7 @@ func TestWriteUnderAReadHoldFailsWithoutWaitingForSiblings(t *testing.T) {
 		outer := fixture.Take(w, read)
 		reenterElsewhere(w, outer.Context(), read)
 		_, err := write.TryLock(outer.Context())
-		assert.ErrorIs(w, err, redlatch.ErrReentry)
+		require.ErrorIs(w, err, redlatch.ErrReentry)
 	})
 }
 
@@ -75,7 +75,7 @@ func TestOverlappingReadsDoNotStarveASiblingsWrite(t *testing.T) {
 				stops[i] = meanwhile(outer.Context(), 1, locked(read, sleep(length)))
 				time.Sleep(length / 4)
 			}
-			assert.NoError(w, redlatch.Run(outer.Context(), write, nothing, redlatch.WithWait(10*length)))
+			require.NoError(w, redlatch.Run(outer.Context(), write, nothing, redlatch.WithWait(10*length)))
 			for _, stop := range stops {
 				stop()
 			}
@@ -104,7 +104,7 @@ func TestReadUnderAWriteHoldEndsWithItsOwnLease(t *testing.T) {
 		outer := fixture.Take(w, write)
 		abandoned := fixture.StartAs(w, outer.Context(), read, redlatch.WithLease(15*time.Second)).Succeeds()
 		require.NoError(w, redlatch.Run(outer.Context(), write, nothing, redlatch.WithWait(16*time.Second)))
-		assert.ErrorIs(w, abandoned.Err(), redlatch.ErrLost)
+		require.ErrorIs(w, abandoned.Err(), redlatch.ErrLost)
 		fixture.Release(w, outer)
 		fixture.IsFree(w, write)
 	})
@@ -113,8 +113,8 @@ func TestReadUnderAWriteHoldEndsWithItsOwnLease(t *testing.T) {
 func TestRenewedReadProlongsTheReadAroundIt(t *testing.T) {
 	withBothSides(t, func(w world, read, write redlatch.Locker) {
 		job := locked(read, inTurn(locked(read, sleep(45*time.Second)), sleep(time.Second)), forASecond)
-		assert.NoError(w, job(bg))
-		assert.NoError(w, under(write, job))
+		require.NoError(w, job(bg))
+		require.NoError(w, under(write, job))
 	})
 }
 
@@ -133,7 +133,7 @@ func TestOverlappingReadsOfSeveralLocksDoNotStarveASiblingsWrite(t *testing.T) {
 				stops[i] = meanwhile(ctx, 1, locked(multilock.New(reads...), sleep(200*ms)))
 				time.Sleep(53 * ms)
 			}
-			assert.NoError(w, redlatch.Run(ctx, writes[size-1], nothing, redlatch.WithWait(5*time.Second)))
+			require.NoError(w, redlatch.Run(ctx, writes[size-1], nothing, redlatch.WithWait(5*time.Second)))
 			for _, stop := range stops {
 				stop()
 			}
@@ -161,6 +161,6 @@ func TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold(t *testing.T) {
 		for lease := time.Hour; lease > 57*time.Minute; lease -= time.Second {
 			require.NoError(w, reading.Extend(bg, lease))
 		}
-		assert.NoError(w, outer.Err())
+		require.NoError(w, outer.Err())
 	})
 }

@@ -86,7 +86,8 @@ func (s *simulation) noteReturns() {
 func (w *worker) holdBriefly(l lock) {
 	s := w.p.s
 	hold, err := l.Lock(w.p.life)
-	if s.result(w, "lock", err); err != nil {
+	s.result(w, "lock", err)
+	if err != nil {
 		return
 	}
 	of := thread(hold.Owner().String())

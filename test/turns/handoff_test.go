@@ -38,8 +38,9 @@ func TestLockServesOneArrivalInEachRoundTripWithAboutOneScript(t *testing.T) {
 			time.Sleep(time.Duration(random.ExpFloat64() * float64(2*ms)))
 			calls.Go(func() {
 				began := time.Now()
-				assert.NoError(t, redlatch.Do(t.Context(), lock, func(context.Context) error { time.Sleep(ms); return nil }))
+				err := redlatch.Do(t.Context(), lock, func(context.Context) error { time.Sleep(ms); return nil })
 				assert.Less(t, time.Since(began), 40*ms)
+				assert.NoError(t, err)
 			})
 		}
 		calls.Wait()
