@@ -16,7 +16,7 @@ var waitRules = []struct {
 	}, "test/observe", "TestHealthyWaitIsNotLoggedAsADeadlock"},
 	{rule{
 		"deadlock: another caller of the holder's function has no hold", "internal/lifetime/site.go",
-		"f.Line > site.lockLine", "(OUT || f.Line > site.lockLine)",
+		"&& !f.innermost", "&& (OUT || !f.innermost)",
 	}, "test/observe", "TestHealthyWaitIsNotLoggedAsADeadlock"},
 	{rule{
 		"deadlock: a young holder is not logged", "internal/longhold/stuck_waits.go",
