@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch"
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
 )
 
@@ -37,6 +38,7 @@ type episode struct {
 	waits       bool    // limit is that of WithWait, and no deadline
 	usage       float64 // the share of the server's capacity that the calls need; 0: next to none
 	neighbour   bool    // another program's scripts take half of the server's time
+	shedding    config.LoadShedding
 
 	trouble      string
 	lasts, delay time.Duration
@@ -154,6 +156,7 @@ func (e episode) start(t *testing.T) (s *site, replica *redistest.Server) {
 	} else {
 		s = single(t)
 	}
+	s.shedding = e.shedding
 	s.relay.LimitScripts(e.capacity())
 	s.relay.RoundTrip(e.before)
 	return s, replica

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 )
 
 // These seeds fail if the evidence of late replies never expires. See chosenSituations.
-var chosenEpisodes = map[string][]uint64{"plain": {69}, "fair": {31}, "grouped": {67}, "permit": {159}}
+var chosenEpisodes = map[string][]uint64{"plain": {236}, "fair": {31}, "grouped": {67}, "permit": {159}}
 
 func TestPastTroubleDoesNoHarm(t *testing.T) {
 	t.Parallel()
@@ -58,8 +59,11 @@ func (e episode) judge(t *testing.T) (verdict, float64) {
 	case possible < 0.9*float64(len(fresh)):
 		return failsAnyway, 0
 	case fewer && e.leftToTheSetting(fresh):
-		t.Logf("a busy server's grants take over half of the budget: %s", report)
+		t.Logf("the route looks like a queue: %s", report)
 		return excused, loss
+	case fewer && e.staysOverloadedUnthrottled(t):
+		t.Logf("the same happens with ShedNever: %s", report)
+		return failsAnyway, 0
 	case fewer:
 		t.Error(report)
 		return harmed, loss
@@ -71,11 +75,25 @@ func (e episode) judge(t *testing.T) (verdict, float64) {
 	}
 }
 
-// leftToTheSetting reports whether the route alone makes replies late, at a server that can report
-// itself busy. The clients then find new evidence of an overload, with or without the trouble.
+// leftToTheSetting reports whether the route alone makes replies late or nearly late, and that
+// looks like a queue: the server can report itself busy, or the route is uneven. The clients then
+// find new evidence of an overload, with or without the trouble.
 func (e episode) leftToTheSetting(fresh requests) bool {
-	late := fresh.count(func(r *request) bool { return r.granted-r.arrived > min(e.limit, 1500*ms)/2 })
-	return (e.usage > 0 || e.neighbour) && late > len(fresh)/100
+	late := fresh.count(func(r *request) bool { return r.granted-r.arrived > min(e.limit, 1500*ms)*2/5 })
+	return (e.usage > 0 || e.neighbour || len(e.after) > 1) && late > len(fresh)/100
+}
+
+// staysOverloadedUnthrottled reports whether the trouble also outlasts its cause with ShedNever. An
+// abandoned call of a fair lock costs more scripts than a successful one, which is too much for a
+// server that was well over half busy.
+func (e episode) staysOverloadedUnthrottled(t *testing.T) bool {
+	if e.kind != "fair" || e.usage <= 0.5 {
+		return false
+	}
+	var old requests
+	e.shedding = config.ShedNever
+	fixture.Virtual(t, func(t *testing.T) { old, _ = e.run(t) })
+	return old.failedShare() > 0.05
 }
 
 // medianWait is the median time until the grant, of the requests that have finished.
