@@ -24,9 +24,10 @@ const (
 	// rate-limiting proxy, or if INFO is unavailable. Clients behind such a proxy keep their locks,
 	// but complete little work if their deadlines are short.
 	//
-	// Throttling usually ends within 5 s of the trouble, even if the route has become slower, as
-	// long as replies stay below the threshold. To find out whether an overload has ended, a client
-	// that can send only one or two calls at a time lets replies slow down again now and then.
+	// Throttling usually ends within 5 s of the trouble, even if the route has become slower. It can
+	// last if round trips take over 40% of a call's time, and the route is uneven or the server is
+	// busy. To find out whether an overload has ended, a client that can send only one or two calls
+	// at a time lets replies slow down again now and then.
 	//
 	// Throttled calls wait in the client, so that Redis keeps working near its capacity. TryLock is
 	// throttled for at most one Timeout. New calls can overtake older ones. The client also

@@ -36,11 +36,25 @@ func TestLateRepliesNarrowTheWindowOnlyWhileThatHelps(t *testing.T) {
 	t.Parallel()
 	r := replies{sizer: New(false, lease).sizer}
 	for range 3 {
-		r.come(time.Second, ms, 1)
+		r.come(waryFor, ms, 1)
 		assert.Equal(t, NotBusy, r.come(50*ms, 2*time.Second, 200), "the replies after a stall")
 		assert.Equal(t, TooLate, r.come(time.Second, 1200*ms, 120))
 		assert.Equal(t, TooLate, r.come(10*time.Second, 150*ms, 15), "a shorter queue carries as much")
-		assert.Equal(t, NotBusy, r.come(3100*ms, 300*ms, 1), "a slow route stays slow")
+		r.come(time.Second, 300*ms, 1)
+		assert.False(t, r.load.congested(r.now), "a slow route stays slow")
+		assert.Equal(t, NotBusy, r.come(3100*ms, 600*ms, 1), "so does a route that is always late")
+	}
+}
+
+func TestOneLateReplyCountsSoonAfterACongestion(t *testing.T) {
+	t.Parallel()
+	for quiet, want := range map[time.Duration]Cause{waryFor / 2: TooLate, waryFor: NotBusy} {
+		r := replies{sizer: New(false, lease).sizer}
+		r.come(time.Second, ms, 1)
+		r.come(time.Second, 1200*ms, 120)
+		require.Equal(t, NotBusy, r.come(3100*ms, 600*ms, 1))
+		r.come(quiet, ms, 1)
+		assert.Equal(t, want, r.come(10*ms, 600*ms, 20))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redlatch/redlatch/config"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
+	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
 // These seeds fail if the evidence of late replies never expires. See chosenSituations.
@@ -109,6 +110,26 @@ func (all requests) medianWait() time.Duration {
 	}
 	slices.Sort(waits)
 	return waits[len(waits)/2].Round(ms)
+}
+
+// Each client has a credit or two, and so keeps doubting the overload.
+func TestFleetBehindAHiddenLimitFinishesMostWork(t *testing.T) {
+	t.Parallel()
+	const capacity, from, length = 200, 8 * sec, 28 * sec
+	for _, clients := range size.Of([]int{10}, []int{3, 10, 20}) {
+		for seed := range size.Of[uint64](1, 5) {
+			fixture.Virtual(t, func(t *testing.T) {
+				s := single(t).open(clients)
+				s.relay.LimitScripts(2 * capacity)
+				s.relay.HideLimit()
+				calls := s.offer(load{seed: seed + 1, phases: []phase{{50, 2 * sec}, {2 * capacity, length - 2*sec}}, deadline: 500 * ms})
+				finished := calls.count(func(r *request) bool { return r.finished && r.arrived > from })
+				share := float64(finished) / capacity / (length - from).Seconds()
+				t.Logf("%d clients finish %.2f of the limit", clients, share)
+				assert.Greater(t, share, 0.8)
+			})
+		}
+	}
 }
 
 // Without a replica, the client keeps tracking its releases, and repeats them all when its

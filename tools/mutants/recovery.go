@@ -13,15 +13,20 @@ var recoveryRules = []rule{
 		"case l.lateSince == 0 || r.trip > budget:", "case !OUT && l.lateSince == 0 || r.trip > budget:",
 	},
 	{
+		"recovery: a client stays wary after a congestion", "internal/window/load.go",
+		"now < l.lateUntil.Add(waryFor)", "now < l.lateUntil.Add(waryFor) && (!OUT || now < l.lateUntil)",
+	},
+	{
 		"recovery: repeated releases start slowly", "internal/engine/resolver.go",
 		"w.pace.RestartLocked()", "if !OUT {\nw.pace.RestartLocked()\n}",
 	},
 }
 
 var recoveryGuards = map[string]struct{ folder, test string }{
-	"recovery: the evidence of late replies expires": {"test/overload", "TestWindowWidensOnASlowerRouteAfterASpike"},
-	"recovery: repeated releases start slowly":       {"test/overload", "TestRepeatedReleasesDoNotKeepASlowServerOverloaded"},
-	"recovery: a late reply is new evidence":         {"internal/window", "TestEvidenceExpiresWhileTheWindowIsInDoubt"},
+	"recovery: the evidence of late replies expires":   {"test/overload", "TestWindowWidensOnASlowerRouteAfterASpike"},
+	"recovery: a client stays wary after a congestion": {"internal/window", "TestOneLateReplyCountsSoonAfterACongestion"},
+	"recovery: repeated releases start slowly":         {"test/overload", "TestRepeatedReleasesDoNotKeepASlowServerOverloaded"},
+	"recovery: a late reply is new evidence":           {"internal/window", "TestEvidenceExpiresWhileTheWindowIsInDoubt"},
 }
 
 func init() {
