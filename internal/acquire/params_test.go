@@ -40,7 +40,7 @@ var places = []place{
 		"waitParams follows it":        "Wait",
 		"these permits are no members": ofMultiLocks,
 	}},
-	{"internal/engine/unlock_handoff.go", []string{"canHandOffLocallyLocked"}, map[string]string{
+	{"internal/engine/unlock_handoff.go", []string{"canHandOffLocallyLocked", "leaseSuitsLocked"}, map[string]string{
 		"only a Fresh owner takes over a thread id":  "Owner",
 		"they change the wait, and nothing in Redis": "Wait Member Continues Within Waited",
 		"it has already shortened Lease and MaxHold": "Age",

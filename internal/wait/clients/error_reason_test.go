@@ -98,7 +98,7 @@ func TestEndedWaitNamesOnlyAHolderThatWasInItsWay(t *testing.T) {
 		redlatchtest.Hold(s, read(s.client))
 		s.at(0, func() { _ = redlatch.Run(s.Context(), write(s.other), noWork, redlatch.WithWait(time.Second)) })
 		time.Sleep(msec)
-		requireOnlyContext(s, wait(s, read(s.client)), context.DeadlineExceeded, behindAnyOwner)
+		requireOnlyContext(s, wait(s, read(s.client)), context.DeadlineExceeded, "a waiting writer held the read back")
 	})
 	onStage(t, "other values of a grouped lock", func(s *stage) {
 		redlatchtest.Hold(s, grouped.New(s.client, fixture.LockName, "a"))

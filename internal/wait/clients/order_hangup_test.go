@@ -169,8 +169,10 @@ func TestRoundsOfOneMultiLockArePutBackOnlyOnce(t *testing.T) {
 		rounds := make([]arrival, 4)
 		for i := range rounds {
 			rounds[i].at = time.Since(s.began)
-			require.NoError(s, redlatch.Run(multiLock, plainLock(s.client), noWork))
-			rounds[i].got = time.Since(s.began)
+			require.NoError(s, redlatch.Run(multiLock, plainLock(s.client), func(context.Context) error {
+				rounds[i].got = time.Since(s.began)
+				return nil
+			}))
 		}
 		served := <-crowd
 		passed := slices.DeleteFunc(rounds, func(round arrival) bool {
