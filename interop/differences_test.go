@@ -52,6 +52,14 @@ var differences = []difference{
 		allows:  allowance{ttl: time.Hour},
 	},
 	{
+		what: "a re-entry and its release never shorten the lease of an outer hold; in Java they set their own lease",
+		why:  "a helper's short lease would end the hold around it",
+		applies: func(s comparedStep) bool {
+			return s.leases.reentered && s.leases.long && s.other.state.lockTTL() > s.java.state.lockTTL()
+		},
+		allows: allowance{ttl: time.Hour},
+	},
+	{
 		what:    "a renewal never shortens a lease; in Java the next one cuts a longer lease to the watchdog timeout",
 		why:     "a renewal that arrives late must not shorten a lease that was given since",
 		applies: func(s comparedStep) bool { return s.leases.cut },
@@ -174,9 +182,10 @@ type javaLeases struct {
 	cut        bool            // the watchdog may have cut a longer lease
 
 	// Of the present hold:
-	renewed bool // it has an entry without a lease
-	given   bool // it has an entry with a lease
-	long    bool // its TTL was longer than the watchdog timeout
+	reentered bool // it has had a second entry
+	renewed   bool // it has an entry without a lease
+	given     bool // it has an entry with a lease
+	long      bool // its TTL was longer than the watchdog timeout
 
 	// stale: Java may still renew for an owner whose hold ended by expiry or by force.
 	stale bool
@@ -201,6 +210,7 @@ func (l *javaLeases) before(s comparedStep) {
 			l.remembered[object], l.given = true, true
 		}
 		l.renewed = l.renewed || l.stale
+		l.reentered = l.reentered || s.java.answer == "true" && !s.free
 		if s.call == callWait && s.lease > 0 {
 			l.waiting[object] = true
 		}
@@ -228,7 +238,7 @@ func (l *javaLeases) after(s comparedStep) {
 		l.remembered[s.lockObject()] = false
 	}
 	l.stale = l.stale || l.renewed && (s.call == callExpire || s.call == callForce)
-	l.renewed, l.given, l.long = false, false, false
+	l.reentered, l.renewed, l.given, l.long = false, false, false, false
 	// The markers of read holds can outlive the lock.
 	if !unknownLeases() && !strings.Contains(strings.Join(s.java.state.Keys(), " "), "rwlock_timeout") {
 		l.inherited, l.cut = false, false

@@ -118,9 +118,8 @@ func leasesMembers(t *testing.T, p pair) {
 		release(t, p.first)
 	}
 
-	// While Java waits for a member, the others have twice the wait limit at most. Go's owner is named
-	// here, and so gets the requested lease. Go gives the members back after a few milliseconds, so
-	// polling for the key can miss the lease.
+	// While a call waits for a member, the others have twice the wait limit at most. Go gives the
+	// members back after a few milliseconds, so polling for the key can miss the lease.
 	acquire(t, p.second)
 	monitor := p.masterOf("a").Monitor(t)
 	acquired := make(chan error, 1)
@@ -132,12 +131,8 @@ func leasesMembers(t *testing.T, p pair) {
 	leased := monitor.Await(t, func(c redistest.Command) bool { return c.Name() == "PEXPIRE" && c.Args[1] == "a" })
 	first, err := time.ParseDuration(leased.Args[2] + "ms")
 	require.NoError(t, err)
-	if p.goFirst {
-		require.Equal(t, lease, first)
-	} else {
-		require.Positive(t, first)
-		require.LessOrEqual(t, first, 2*patience)
-	}
+	require.Positive(t, first)
+	require.LessOrEqual(t, first, 2*patience)
 	release(t, p.second)
 	require.NoError(t, <-acquired)
 	requireLeases()
