@@ -14,7 +14,7 @@ import (
 )
 
 // Java forces a lock open and takes it, while Go's callers are queued for hand-offs. Go's waiters
-// would race Java for the lock, so Go hears no messages.
+// would race Java for the lock, so Go hears no messages, and its requests wait for Java's.
 func TestNoCallSucceedsWithALockThatJavaHasTakenByForce(t *testing.T) {
 	t.Parallel()
 	for _, k := range []kind{plain, write} {
@@ -40,8 +40,11 @@ func TestNoCallSucceedsWithALockThatJavaHasTakenByForce(t *testing.T) {
 				return hold.Owner().String() == before
 			}, "a local hand-off")
 
+			taken := make(chan struct{})
+			relay.OnRequest(func([]string) redistest.Action { return redistest.HoldRequest(taken) })
 			require.True(t, forceUnlock(t, java))
 			acquire(t, java)
+			close(taken)
 			require.ErrorIs(t, hold.Unlock(t.Context()), redlatch.ErrLost)
 			for _, waiter := range waiters {
 				waiter.GiveUp(context.Canceled)
