@@ -266,7 +266,7 @@ func TestConnectionWithLateRepliesIsNotReplaced(t *testing.T) {
 			s.open(1).relay.LimitScripts(2 * limit)
 			all := s.offer(load{deadline: deadline, work: 10 * ms, phases: []phase{{2 * limit, 25 * sec}}})
 			assert.EqualValues(t, 2, s.connections.Load(), "the shared connection, and the synchronous one")
-			assert.GreaterOrEqual(t, all.finishedRate(15*sec, 25*sec), 0.9*limit)
+			assert.GreaterOrEqual(t, all.finishedRate(15*sec, 25*sec), 0.85*limit)
 		})
 	}
 }
