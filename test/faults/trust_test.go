@@ -94,7 +94,7 @@ func TestReadHoldLastsAsLongAsItsOwnLease(t *testing.T) {
 	}
 }
 
-// An entry on the write side adds its lease to what is left.
+// An entry on the write side adds its lease to what is left, and ends with its own lease.
 func TestShortEntryDoesNotEndTheWriteHoldAroundIt(t *testing.T) {
 	t.Parallel()
 	fixture.Virtual(t, func(t *testing.T) {
@@ -105,7 +105,8 @@ func TestShortEntryDoesNotEndTheWriteHoldAroundIt(t *testing.T) {
 		inner := r.TakeAs(outer.Context(), l, redlatch.WithLease(short))
 		excludes(r, outer, rwlock.New(r.Other, fixture.LockName).Read(), short*3/2)
 		r.RequireTrustWithinTTL(outer)
-		r.Release(inner, outer) // the first release sets the short lease again, as Redisson does
+		require.ErrorIs(t, inner.Unlock(t.Context()), redlatch.ErrLost)
+		r.Release(outer)
 	})
 }
 
