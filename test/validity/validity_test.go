@@ -129,6 +129,8 @@ type hold struct {
 	kind string
 	seen protection
 	over bool // released, released by force, or lost
+	// ownEnd is the earliest end of a fixed lease, at which a nested hold ends whatever the server has.
+	ownEnd time.Time
 }
 
 func (w *worker) sequence(seed uint64) *sequence {
@@ -221,6 +223,7 @@ func (s *sequence) choose(alone bool) (name string, act func()) {
 	if lease > 0 && s.random.IntN(2) == 0 {
 		return fmt.Sprintf("extend %v by %v, limit %v", h, lease, limit), func() {
 			s.mayEnd(h.Owner(), lease)
+			s.mayShorten(h.Owner(), lease)
 			s.note(within(limit, func(ctx context.Context) error { return h.Extend(ctx, lease) }))
 		}
 	}
@@ -259,22 +262,27 @@ func (s *sequence) live() (held []*hold) {
 	return held
 }
 
-// enter takes the lock, or enters it again. Only in a plain, fair or fenced lock the last entry's
-// lease counts alone (wire-protocol.md §3, §6, §11). In the others no entry ends a hold earlier.
+// enter takes the lock, or enters it again. Only in a plain, fair or fenced lock can an entry take
+// back the time that an earlier entry has added (wire-protocol.md §3, §6, §11).
 func (s *sequence) enter(o owner, kind string, lease, wait time.Duration, alone bool) {
 	options := []redlatch.AcquireOption{redlatch.WithWait(wait)}
 	if lease > 0 {
 		options = append(options, redlatch.WithLease(lease))
 	}
+	var outer *hold
 	var until time.Time // for how long the owner had the lock before
 	if alone && (kind == "read" || kind == "write" || kind == "grouped") {
 		for _, h := range s.live() {
 			if h.Owner() == o.Owner && h.kind == kind {
-				until = h.ValidUntil()
+				outer, until = h, h.ValidUntil()
 			}
 		}
 	}
 	s.mayEnd(o.Owner, lease)
+	h := &hold{kind: kind}
+	if lease > 0 {
+		h.ownEnd = time.Now().Add(lease)
+	}
 	got, err := fixture.EveryKind()[kind](o.client, s.name).TryLock(redlatch.WithOwner(context.Background(), o.Owner), options...)
 	s.note(err)
 	if err != nil {
@@ -282,9 +290,22 @@ func (s *sequence) enter(o owner, kind string, lease, wait time.Duration, alone 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.holds = append(s.holds, &hold{Hold: got, kind: kind})
-	if s.tooEarly(protection{atLeast: until}, got.ValidUntil()) {
-		s.err = fmt.Errorf("an entry has shortened the lease from %v to %v", time.Until(until), time.Until(got.ValidUntil()))
+	h.Hold = got
+	s.holds = append(s.holds, h)
+	if outer != nil && s.tooEarly(protection{atLeast: until}, outer.ValidUntil()) {
+		s.err = fmt.Errorf("an entry has shortened the lease from %v to %v", time.Until(until), time.Until(outer.ValidUntil()))
+	}
+}
+
+// mayShorten says that an Extend may have given the owner's fixed leases a new end.
+func (s *sequence) mayShorten(o redlatch.Owner, lease time.Duration) {
+	end := time.Now().Add(lease)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, h := range s.holds {
+		if h.Owner() == o && end.Before(h.ownEnd) {
+			h.ownEnd = end
+		}
 	}
 }
 
@@ -370,6 +391,10 @@ func (s *sequence) compare(h *hold) error {
 	}
 	if h.kind == "write" && s.hasRead(h.Owner()) {
 		server.atLeast = time.Time{} // it lasts longer because of the read holds, which may end
+	}
+	mayBeNested := slices.ContainsFunc(s.holds, func(other *hold) bool { return other != h && other.Owner() == h.Owner() })
+	if mayBeNested && !h.ownEnd.IsZero() && h.ownEnd.Before(server.atLeast) {
+		server.atLeast = h.ownEnd
 	}
 	lost := h.Err()
 	if later := h.ValidUntil(); later.Before(trust) {
