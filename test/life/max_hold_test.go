@@ -121,14 +121,19 @@ func TestMaxHoldCancelsAResumedTicket(t *testing.T) {
 	})
 }
 
+// slowLocker takes a while for a single attempt, during which a multi-lock keeps its other members.
+type slowLocker struct{ redlatch.Locker }
+
+func (l slowLocker) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
+	time.Sleep(holdLimit / 2)
+	return l.Locker.TryLock(ctx, opts...)
+}
+
 func TestMaxHoldOfAMultiLockCountsFromItsLastMember(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		server := redlatchtest.New(t)
-		client := server.Client()
-		fixture.Take(t, rlock.New(server.Client(), "job:2"), redlatch.WithLease(3*time.Second))
-		// The first member has its own client, so that the call keeps it during the wait.
-		hold := fixture.Take(t, multilock.New(rlock.New(server.Client(), "job:1"), rlock.New(client, "job:2")), limited)
+		client := redlatchtest.New(t).Client()
+		hold := fixture.Take(t, multilock.New(rlock.New(client, "job:1"), slowLocker{rlock.New(client, "job:2")}), limited)
 		requireCancelledAfter(t, hold.Context(), holdLimit)
 	})
 }
