@@ -12,6 +12,7 @@ import (
 )
 
 func TestLeaderThatFinishesJustAfterItsMaxHoldIsNotCalledAgain(t *testing.T) {
+	t.Parallel()
 	withEveryKind(t, func(t *testing.T, _ *redlatchtest.Server, lock redlatch.Locker) {
 		began, err := terms(t, redlatch.With(lock, redlatch.WithMaxHold(time.Second)), func(context.Context) error {
 			time.Sleep(2 * time.Second)
@@ -23,6 +24,7 @@ func TestLeaderThatFinishesJustAfterItsMaxHoldIsNotCalledAgain(t *testing.T) {
 }
 
 func TestLeaderThatItsMaxHoldHasStoppedCampaignsAgain(t *testing.T) {
+	t.Parallel()
 	withEveryKind(t, func(t *testing.T, _ *redlatchtest.Server, lock redlatch.Locker) {
 		began, err := terms(t, redlatch.With(lock, redlatch.WithMaxHold(time.Second)), func(ctx context.Context) error {
 			<-ctx.Done()

@@ -62,7 +62,7 @@ func eachLimitedLock(t *testing.T, reenters bool, test func(*testing.T, limitedL
 }
 
 // requireCancelledAfter waits for the end of ctx, which a MaxHold must cause after d.
-func requireCancelledAfter(t *testing.T, ctx context.Context, d time.Duration) {
+func requireCancelledAfter(ctx context.Context, t *testing.T, d time.Duration) {
 	t.Helper()
 	began := time.Now()
 	select {
@@ -87,7 +87,7 @@ func TestMaxHoldCancelsTheContextWhileTheLockIsHeld(t *testing.T) {
 	eachLimitedLock(t, false, func(t *testing.T, l limitedLock) {
 		for _, lock := range []redlatch.Locker{redlatch.With(l.Locker, limited), l.with(config.Config{MaxHold: holdLimit})} {
 			hold := fixture.Take(t, lock)
-			requireCancelledAfter(t, hold.Context(), holdLimit)
+			requireCancelledAfter(hold.Context(), t, holdLimit)
 			require.NoError(t, hold.Err())
 			fixture.IsHeld(t, l.rival)
 			l.server.Delay(300 * time.Millisecond) // a release in a context that is done would not wait so long
@@ -116,7 +116,7 @@ func TestMaxHoldCancelsAResumedTicket(t *testing.T) {
 			ticket, err := fixture.Take(t, lock).Detach(t.Context(), time.Hour)
 			require.NoError(t, err)
 			hold := fixture.Take(t, redlatch.TicketsOf(lock).Ticket(ticket), limited)
-			requireCancelledAfter(t, hold.Context(), holdLimit)
+			requireCancelledAfter(hold.Context(), t, holdLimit)
 		}
 	})
 }
@@ -134,7 +134,7 @@ func TestMaxHoldOfAMultiLockCountsFromItsLastMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client := redlatchtest.New(t).Client()
 		hold := fixture.Take(t, multilock.New(rlock.New(client, "job:1"), slowLocker{rlock.New(client, "job:2")}), limited)
-		requireCancelledAfter(t, hold.Context(), holdLimit)
+		requireCancelledAfter(hold.Context(), t, holdLimit)
 	})
 }
 
@@ -145,7 +145,7 @@ func TestMaxHoldOfARedLockCountsWhenNoMajorityIsLeft(t *testing.T) {
 		for _, limit := range []time.Duration{time.Second, holdLimit, time.Hour} {
 			members = append(members, rlock.New(redlatchtest.New(t).Open(config.Config{MaxHold: limit}), "job"))
 		}
-		requireCancelledAfter(t, fixture.Take(t, multilock.NewRed(members...)).Context(), holdLimit)
+		requireCancelledAfter(fixture.Take(t, t, multilock.NewRed(members...)).Context(), holdLimit)
 	})
 }
 
@@ -222,7 +222,7 @@ func TestNestedExtendPutsOffTheOuterLimitOnlyWhileItIsHeld(t *testing.T) {
 		inner = fixture.TakeAs(t, outer.Context(), l)
 		require.NoError(t, inner.Extend(t.Context(), time.Hour))
 		fixture.Release(t, inner)
-		requireCancelledAfter(t, outer.Context(), holdLimit)
+		requireCancelledAfter(outer.Context(), t, holdLimit)
 	})
 }
 
@@ -252,7 +252,7 @@ func TestMaxHoldOfAReentryCancelsAndEndsOnlyThatReentry(t *testing.T) {
 	eachLimitedLock(t, true, func(t *testing.T, l limitedLock) {
 		outer := fixture.Take(t, l)
 		inner := fixture.TakeAs(t, outer.Context(), l, limited)
-		requireCancelledAfter(t, inner.Context(), holdLimit)
+		requireCancelledAfter(inner.Context(), t, holdLimit)
 		time.Sleep(lastLease - time.Second)
 		require.NoError(t, inner.Err())
 		if !l.shared { // a reader keeps no sibling out

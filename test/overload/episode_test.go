@@ -63,17 +63,17 @@ func drawEpisode(seed uint64) episode {
 	}
 	contended := random.IntN(5) < 2
 	// The route takes up to this share of a call's time, of which the window counts 1.5 s at most.
-	percent := time.Duration(40)
+	percent := 40
 	if contended {
 		percent = 10
 	} else if seed%3 == 0 {
 		percent = 70
 	}
-	e.drawRoute(random, min(e.limit, 1500*ms)*percent/100/e.trips())
+	e.drawRoute(random, min(e.limit, 1500*ms)*time.Duration(percent)/100/time.Duration(e.trips()))
 	e.work = min(oneOf(random, 2*ms, 10*ms, e.limit/10), e.limit/10)
 	troubles := []string{"spike", "spike", "spike", "freeze", "burst", "limit", "hidden limit", "lost replies", "restart"}
 	if contended { // each lock is held for 30 % or 50 % of the time
-		hold := e.work + 2*e.trips()*max(e.before, slices.Max(e.after))
+		hold := e.work + time.Duration(2*e.trips())*max(e.before, slices.Max(e.after))
 		perLock := oneOf(random, 0.3, 0.5) / hold.Seconds()
 		e.names = min(int(e.rate/perLock)+1, 4)
 		e.rate = max(min(e.rate, perLock*float64(e.names)), 2)
@@ -106,8 +106,8 @@ func (e *episode) drawRoute(random *rand.Rand, slowest time.Duration) {
 }
 
 // trips returns how many round trips an acquisition takes.
-func (e episode) trips() time.Duration {
-	trips := time.Duration(1)
+func (e episode) trips() int {
+	trips := 1
 	if e.replica {
 		trips *= 2
 	}
