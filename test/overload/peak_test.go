@@ -247,8 +247,10 @@ func TestWorkFinishesBehindALimitThatTheServerDoesNotReport(t *testing.T) {
 				fixture.Release(t, hold)
 				time.Sleep(3 * sec)
 				assert.Zero(t, s.log.Count("overload"))
-				assert.Equal(t, 3, s.log.Count("set LoadShedding to ShedWhenSlow"))
-				assert.Equal(t, 3, s.log.Count("calls are no longer waiting"))
+				// A client that has tested the overload can begin to throttle a second time.
+				began := s.log.Count("set LoadShedding to ShedWhenSlow")
+				assert.InDelta(t, 4.5, began, 1.5, "once or twice for each of three clients")
+				assert.Equal(t, began, s.log.Count("calls are no longer waiting"))
 			})
 		}
 	}
