@@ -145,7 +145,7 @@ func TestMaxHoldOfARedLockCountsWhenNoMajorityIsLeft(t *testing.T) {
 		for _, limit := range []time.Duration{time.Second, holdLimit, time.Hour} {
 			members = append(members, rlock.New(redlatchtest.New(t).Open(config.Config{MaxHold: limit}), "job"))
 		}
-		requireCancelledAfter(fixture.Take(t, t, multilock.NewRed(members...)).Context(), holdLimit)
+		requireCancelledAfter(fixture.Take(t, multilock.NewRed(members...)).Context(), t, holdLimit)
 	})
 }
 
