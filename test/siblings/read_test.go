@@ -164,3 +164,12 @@ func TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold(t *testing.T) {
 		require.NoError(w, outer.Err())
 	})
 }
+
+func TestShortReadDoesNotProlongAnAbandonedRead(t *testing.T) {
+	withBothSides(t, func(w world, read, write redlatch.Locker) {
+		ctx := fixture.Take(w, write).Context()
+		fixture.StartAs(w, ctx, read, forASecond).Succeeds()
+		require.NoError(w, together(after(900*ms, locked(read, sleep(200*ms))))(ctx))
+		require.NoError(w, redlatch.Run(ctx, write, nothing, redlatch.WithWait(time.Second)))
+	})
+}
