@@ -129,7 +129,7 @@ type hold struct {
 	kind string
 	seen protection
 	over bool // released, released by force, or lost
-	// ownEnd is the earliest end of a fixed lease, at which a nested hold ends whatever the server has.
+	// ownEnd is the earliest end of a fixed lease, which can end a nested hold early.
 	ownEnd time.Time
 }
 
