@@ -12,7 +12,7 @@ import (
 
 // A release tells Unlock whether Redis still had the lock. A local hand-off sends no release, so
 // Unlock verifies it afterwards: it reads the owner's field while the next holder is already
-// working. The results are those of a release. A loss needs a reply that shows it, so a slow or
+// working. Its results match a release's. A loss needs a reply that shows it, so a slow or
 // frozen server only leaves the call unconfirmed.
 //
 // The read does not take the request lock, which would limit the lock to one holder per round trip.
