@@ -11,6 +11,7 @@ import (
 	"github.com/redlatch/redlatch"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/multilock"
+	"github.com/redlatch/redlatch/rwlock"
 )
 
 var forASecond, forAMinute = redlatch.WithLease(time.Second), redlatch.WithLease(time.Minute)
@@ -123,4 +124,26 @@ func TestMultiLockWithAShortLeaseSendsNoAlert(t *testing.T) {
 		fixture.Take(w, multilock.New(w.batched(2)...), forASecond)
 		assert.EqualValues(w, 4, scripts.Load())
 	})
+}
+
+func TestNestedCallFailsIfItsReplyOutlastsItsLease(t *testing.T) {
+	for kind, newLock := range fixture.EveryKind() {
+		t.Run(kind, func(t *testing.T) {
+			inWorld(t, func(w world) {
+				lock := newLock(w.client, "account")
+				around := lock
+				if kind == "read" {
+					around = rwlock.New(w.client, "account").Write()
+				}
+				outer := fixture.Take(w, around)
+				w.relay.RoundTrip(200 * ms)
+				_, err := lock.TryLock(outer.Context(), redlatch.WithLease(100*ms))
+				require.ErrorIs(w, err, redlatch.ErrUnavailable)
+				require.NoError(w, outer.Err())
+				fixture.Release(w, outer)
+				time.Sleep(time.Second)
+				fixture.IsFree(w, around)
+			})
+		})
+	}
 }

@@ -173,3 +173,16 @@ func TestShortReadDoesNotProlongAnAbandonedRead(t *testing.T) {
 		require.NoError(w, redlatch.Run(ctx, write, nothing, redlatch.WithWait(time.Second)))
 	})
 }
+
+func TestSiblingsRenewedReadDoesNotProlongAnAbandonedRead(t *testing.T) {
+	withBothSides(t, func(w world, read, write redlatch.Locker) {
+		ctx := fixture.Take(w, write).Context()
+		abandoned := fixture.StartAs(w, ctx, read, forASecond).Succeeds()
+		sibling := fixture.Go(w, func() error { return locked(read, sleep(45*time.Second))(ctx) })
+		time.Sleep(2 * time.Second)
+		require.ErrorIs(w, abandoned.Err(), redlatch.ErrLost)
+		<-sibling.Done
+		require.NoError(w, sibling.Err)
+		require.NoError(w, redlatch.Run(ctx, write, nothing, redlatch.WithWait(time.Second)))
+	})
+}
