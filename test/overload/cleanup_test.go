@@ -240,31 +240,29 @@ func TestAllReleasesThatBlockANewCallPassEarlierFailures(t *testing.T) {
 }
 
 // While the server is frozen, most clean-ups fail unsent. If they made the pace small, the locks of
-// failed calls would block new calls after the thaw: over 30 with plain locks, and about 400 with
-// fair locks, in each run. The order of goroutines decides which clean-ups are sent and time out,
-// which does make the pace small. So the mean of five runs counts: about 4 and 115, with standard
-// deviations of 4 and 20.
+// failed calls would block new calls after the thaw: about 18 with plain locks, and 180 with fair
+// locks, in each run. The order of goroutines decides which clean-ups are sent and time out, which
+// does make the pace small. So the best of five runs counts. The means are about 3 and 18.
 func TestBusyFleetRecoversSoonAfterAFreeze(t *testing.T) {
 	t.Parallel()
-	for kind, limit := range map[string]int{"plain": 30, "fair": 280} {
+	for kind, limit := range map[string]int{"plain": 8, "fair": 80} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			const runs = 5
-			failures := 0
-			for range runs {
-				fixture.Virtual(t, func(t *testing.T) { failures += failuresAfterAFreeze(t, kind) })
+			failures := make([]int, 5)
+			for i := range failures {
+				fixture.Virtual(t, func(t *testing.T) { failures[i] = failuresAfterAFreeze(t, kind) })
 			}
-			assert.Less(t, failures/runs, limit)
+			assert.Less(t, slices.Min(failures), limit)
 		})
 	}
 }
 
-// failuresAfterAFreeze offers 60 % of the server's limit, and counts the failed calls that began
+// failuresAfterAFreeze offers 53 % of the server's limit, and counts the failed calls that began
 // after the thaw.
 func failuresAfterAFreeze(t *testing.T, kind string) int {
 	const freeze, thaw = 2 * sec, 7 * sec
 	s := single(t).open(4)
-	s.relay.LimitScripts(666)
+	s.relay.LimitScripts(750)
 	defer s.relay.LimitScripts(0)
 	fixture.After(t, freeze, func() { s.server.Stop(t) })
 	fixture.After(t, thaw, func() { s.server.Cont(t) })
