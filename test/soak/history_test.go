@@ -51,7 +51,8 @@ const (
 	broke     what = "broke"     // the nemesis did what Text says
 	mended    what = "mended"    // and has undone it, as far as needed
 	measured  what = "measured"  // what a process uses, at its start and at its end
-	handedOff what = "handedOff" // a write lock was handed off; only one process reports that
+	handedOff what = "handedOff" // a write lock was handed off
+	throttled what = "throttled" // a call has begun to wait in its client, because the server is slow
 	stored    what = "stored"    // what the servers have after a time without faults; only for the reader
 )
 

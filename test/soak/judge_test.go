@@ -158,3 +158,24 @@ func TestJudgeCountsOwnersThatAreInsideTogether(t *testing.T) {
 	require.Len(t, all, 1)
 	require.NoError(t, all[0].check(readWrite))
 }
+
+func TestThrottlingExcusesOnlyAShortWaitOfItsOwnProcess(t *testing.T) {
+	t.Parallel()
+	const ms = int64(time.Millisecond)
+	for name, test := range map[string]struct {
+		process    string
+		at, served int64
+		wrong      int
+	}{
+		"its process throttles":     {"go1.1", 5000, 7400, 0},
+		"it waits for too long":     {"go1.1", 5000, 7600, 1},
+		"another process throttles": {"go2.1", 5000, 7400, 1},
+		"it throttled earlier":      {"go1.1", 4000, 7400, 1},
+	} {
+		v := judge(pointers([]record{
+			{What: throttled, Worker: test.process, At: test.at * ms},
+			{What: entered, Worker: "go1.1/0", Lock: "plain", Call: 5000 * ms, At: test.served * ms, Until: 9000 * ms},
+		}), time.Second)
+		require.Len(t, v.tooLong, test.wrong, name)
+	}
+}

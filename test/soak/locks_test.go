@@ -30,6 +30,10 @@ const uncontended = 200
 // others are many, so that requests go together.
 const workers, contenders = 64, 4
 
+// writers are the last workers of go1. They share one write lock, because the contenders hardly
+// ever hand a write lock off on a busy machine: a turn is short, and ends when Java waits.
+const writers = 3
+
 // names are the names of all locks in Redis. The resource has a word for each.
 var names = func() (all []string) {
 	for i := range 1 + uncontended {

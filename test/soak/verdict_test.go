@@ -20,7 +20,7 @@ import (
 type verdict struct {
 	lease                     int64
 	sections, inJava, refused int
-	writeHandOffs             int // in one process
+	writeHandOffs             int
 	overlaps                  int
 	excused                   map[string]int // the overlaps after a loss of data, by their causes
 	lateWrites, outdated      int            // outdated is what the gate has refused of them
@@ -41,6 +41,7 @@ type verdict struct {
 
 	waiting map[string]map[string][]span // the long calls, by lock and process
 	stalls  map[string][]span            // the releases that took long, by process
+	queued  map[string][]span            // the times around throttled calls, by process
 	gaveUp  map[string]int64             // when a waiting call in Java first failed, by lock
 	passed  int                          // the most turns in which a process was passed over
 
@@ -93,6 +94,7 @@ const aftermath = 3
 func judge(history iter.Seq[*record], lease time.Duration) *verdict {
 	v := &verdict{lease: int64(lease), at: span{math.MaxInt64, 0}, begins: make(map[string]usage), ends: make(map[string]usage)}
 	v.waiting, v.stalls = make(map[string]map[string][]span), make(map[string][]span)
+	v.queued = make(map[string][]span)
 	v.tickets, v.excused = make(map[string]*journey), make(map[string]int)
 	v.gaveUp, v.running = make(map[string]int64), make(map[string]int64)
 	b := newBook()
@@ -116,6 +118,9 @@ func judge(history iter.Seq[*record], lease time.Duration) *verdict {
 	v.faults = merge(v.faults)
 	for process, spans := range v.stalls {
 		v.stalls[process] = merge(spans)
+	}
+	for process, spans := range v.queued {
+		v.queued[process] = merge(spans)
 	}
 	v.calm = v.at.to - v.at.from
 	for _, s := range v.faults {
@@ -177,6 +182,8 @@ func (v *verdict) collect(r *record) {
 		case took > v.lease/100:
 			v.slow = append(v.slow, span{r.Call, r.At})
 		}
+	case throttled:
+		v.queued[r.Worker] = append(v.queued[r.Worker], span{r.At - v.lease/4, r.At + v.lease/4})
 	case refused:
 		v.noteWait(r)
 		v.refused++
@@ -288,6 +295,10 @@ func (v *verdict) judgeOrder(name string, kind int, list []*section) {
 	}
 }
 
+// mostThrottled is for how many leases a call may wait in its client while that client throttles.
+// Redis reports a high load on a busy machine, and the call then queues behind all other workers.
+const mostThrottled = 2
+
 // judgeWaits looks for waiters that slept beside a free lock. While something is broken they may.
 // Those in Java never wait for long, see javaLocks.
 func (v *verdict) judgeWaits(name string, kind int, list []*section) {
@@ -307,6 +318,9 @@ func (v *verdict) judgeWaits(name string, kind int, list []*section) {
 		calm := w.outside(faults)
 		waited = append(waited, w.span)
 		v.longest[kind] = max(v.longest[kind], time.Duration(calm))
+		if w.touches(v.queued[processOf(w.section.owner)]) {
+			calm -= mostThrottled * v.lease
+		}
 		if calm > allowed && calm > allowed+requests*v.slowest(w.span) {
 			v.failWait("%s was free for %v while an owner waited, %v of it without a fault:\n  %s",
 				name, time.Duration(w.to-w.from), time.Duration(calm), w.section)
@@ -372,7 +386,7 @@ func (v *verdict) String() string {
 	for kind, d := range v.longest {
 		longest = append(longest, kinds[kind]+" "+d.Round(time.Millisecond).String())
 	}
-	return fmt.Sprintf("%d sections, %d of them in Java; %d attempts refused; %d hand-offs of a write lock in go1\n"+
+	return fmt.Sprintf("%d sections, %d of them in Java; %d attempts refused; %d hand-offs of a write lock\n"+
 		"overlaps: %d, of them after a loss of data: %s\n"+
 		"late writes: %d, refused by the gate: %d; lost updates: %d\n"+
 		"sections under a permit: %d, %d of them in Java; tickets: %d, %d of them resumed\n"+

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,7 +53,7 @@ func runProcess(text string) (err error) {
 	if err != nil {
 		return err
 	}
-	c, err := openProcess(&s, h)
+	c, err := openProcess(&s, h, name)
 	if err != nil {
 		return err
 	}
@@ -100,24 +101,25 @@ func use() *usage {
 	return &usage{Goroutines: runtime.NumGoroutine(), Heap: int64(m.HeapAlloc)} //nolint:gosec // far below
 }
 
-// openProcess gives only one process an observer, so that the others run the code for none.
-func openProcess(s *settings, h *history) (*client, error) {
+func openProcess(s *settings, h *history, name string) (*client, error) {
 	if s.Java {
 		return openJava(s)
 	}
-	var opts []redlatch.Option
-	if s.Name == "go1" {
-		opts = append(opts, redlatch.WithObserver(writeHandOffs{h}))
-	}
-	return openGoWith(s, func(*config.Config) {}, opts...)
+	return openGoWith(s, func(*config.Config) {}, redlatch.WithObserver(observer{h, name}))
 }
 
-// writeHandOffs adds each hand-off of a write lock to a history.
-type writeHandOffs struct{ *history }
+// observer adds the hand-offs of write locks and the throttled calls of a process to its history.
+type observer struct {
+	*history
+	process string
+}
 
-func (o writeHandOffs) Observe(e redlatch.Event) {
-	if e.Kind == redlatch.EventHandedOff && e.LockKind == "write" {
+func (o observer) Observe(e redlatch.Event) {
+	switch {
+	case e.Kind == redlatch.EventHandedOff && e.LockKind == "write":
 		o.add(record{What: handedOff})
+	case e.Kind == redlatch.EventHeldBack:
+		o.add(record{What: throttled, Worker: o.process})
 	}
 }
 
@@ -155,6 +157,11 @@ func openGoWith(s *settings, change func(*config.Config), opts ...redlatch.Optio
 	return &client{
 		id: c.ID(),
 		locks: func(i int) []lock {
+			if s.Name == "go1" && i >= workers-writers {
+				return slices.DeleteFunc(goLocks(c, len(names)-len(kinds)), func(l lock) bool {
+					return kindOf(l.number) != readWrite || l.shared
+				})
+			}
 			return locksOf(i, func(first int) []lock { return goLocks(c, first) })
 		},
 		places: func(int) []place { return goPlaces(c) },
