@@ -12,6 +12,10 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 readonly version=${1:-} clone=$PWD/.build/release
 
+# These match the line of each README that names the latest version, or says that there is none.
+readonly english='^(No version has been tagged yet|The latest tagged version is).*'
+readonly chinese='^(目前还没有版本标签|最新的版本标签是).*'
+
 refuse() {
   echo "release: $*" >&2
   exit 1
@@ -25,10 +29,10 @@ done
 check_version() {
   local number='(0|[1-9][0-9]*)' tag newest
   [[ $version =~ ^v$number\.$number\.$number(-(alpha|beta|rc)\.$number)?$ ]] ||
-    refuse "'$version' is no version: use make release VERSION=v0.1.0, or VERSION=v0.1.0-rc.1"
+    refuse "'$version' is not a version: use make release VERSION=v0.1.0, or VERSION=v0.1.0-rc.1"
   [[ $version == v[01].* ]] || refuse "$version needs module paths that end in /${version%%.*}"
   for tag in "${tags[@]}"; do
-    [ -z "$(git tag --list "$tag")" ] || refuse "the tag $tag exists already"
+    [ -z "$(git tag --list "$tag")" ] || refuse "the tag $tag already exists"
   done
   # With a tilde, sort puts v0.1.0-rc.1 before v0.1.0.
   newest=$({ git tag --merged HEAD --list 'v[01].*.*' && echo "$version"; } | sed 's/-/~/' | sort -V | sed -n '$s/~/-/; $p')
@@ -48,6 +52,17 @@ check_changelog() {
     refuse "the section $version of CHANGELOG.md is empty"
 }
 
+check_readme() {
+  local file=$1 line=$2
+  [ "$(grep -cE "$line" "$file")" = 1 ] || refuse "$file must have one line that matches '$line'"
+}
+
+# rewrite applies a sed expression to a file. sed -i would differ between GNU and BSD.
+rewrite() {
+  local file=$1 expression=$2
+  git show "HEAD:$file" | sed -E "$expression" >"$file"
+}
+
 # prepare leaves the files of the release in the clone's HEAD.
 prepare() (
   git clone --quiet --shared . "$clone"
@@ -56,7 +71,9 @@ prepare() (
   rm -f "test/upgrade/testdata/$version.jsonl" # a record from before must not pass for this one
   make --no-print-directory api-record upgrade VERSION="$version"
   [ -s "test/upgrade/testdata/$version.jsonl" ] || refuse "make upgrade has not recorded $version"
-  git show HEAD:CHANGELOG.md | sed "s/^## $version\$/& - $(date -u +%F)/" >CHANGELOG.md
+  rewrite CHANGELOG.md "s/^## $version\$/& - $(date -u +%F)/"
+  rewrite README.md "s/$english/The latest tagged version is $version./"
+  rewrite README.zh-CN.md "s/$chinese/最新的版本标签是 ${version}。/"
   git add --all
   git -c user.name=release -c user.email= commit --quiet --no-verify --no-gpg-sign --message "$version"
 )
@@ -81,6 +98,8 @@ finish() {
 check_version
 check_tree
 check_changelog
+check_readme README.md "$english"
+check_readme README.zh-CN.md "$chinese"
 start=$(git rev-parse HEAD)
 branch=$(git branch --show-current)
 [ -n "$branch" ] || refuse "HEAD is on no branch: switch to main"

@@ -14,8 +14,8 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
-// smallProject has the real scripts, a remote and an earlier release. Its targets only write files,
-// because the real ones take minutes and have their own tests.
+// smallProject has the real scripts and READMEs, a remote and an earlier release. Its targets only
+// write files, because the real ones take minutes and have their own tests.
 const smallProject = `
 git init -q --bare remote
 git init -q -b main project
@@ -25,6 +25,7 @@ git config user.email maintainer@example.com
 git remote add origin ../remote
 mkdir -p scripts adapters/a observe/b
 cp "$SCRIPTS/release.sh" "$SCRIPTS/pins.sh" scripts
+cp "$SCRIPTS/../README.md" "$SCRIPTS/../README.zh-CN.md" .
 core=github.com/redlatch/redlatch
 printf 'module %s\ngo 1.26.0\n' $core >go.mod
 echo 'package redlatch' >doc.go
@@ -89,18 +90,31 @@ func TestReleaseTagsAllModulesOnOneCommitAndPushesNothing(t *testing.T) {
 	require.Empty(t, p.run(t, "git status --porcelain --ignored; git ls-remote origin"))
 }
 
+func TestEachReleaseNamesItsVersionInBothREADMEs(t *testing.T) {
+	t.Parallel()
+	p := newProject(t)
+	for _, version := range []string{"v0.98.0", "v0.99.0-rc.1"} {
+		p.run(t, "printf '## "+version+"\\n\\nMore.\\n' >CHANGELOG.md; git commit -qam notes; scripts/release.sh "+version)
+		require.Contains(t, p.run(t, "cat README.md"), "\nThe latest tagged version is "+version+".\n\n")
+		require.Contains(t, p.run(t, "cat README.zh-CN.md"), "\n最新的版本标签是 "+version+"。\n\n")
+		require.Equal(t, "1\t1\tREADME.md\n1\t1\tREADME.zh-CN.md", p.run(t, "git diff --numstat HEAD~ -- 'README*'"))
+	}
+}
+
 func TestReleaseThatIsRefusedOrFailsChangesNothing(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ before, version, then, says string }{
-		"no version":       {says: "is no version"},
-		"no v":             {version: "0.2.0", says: "is no version"},
-		"a leading zero":   {version: "v0.02.0", says: "is no version"},
+		"no version":       {says: "is not a version"},
+		"no v":             {version: "0.2.0", says: "is not a version"},
+		"a leading zero":   {version: "v0.02.0", says: "is not a version"},
 		"another path":     {version: "v2.0.0", says: "end in /v2"},
-		"released":         {version: "v0.1.0", says: "v0.1.0 exists"},
+		"released":         {version: "v0.1.0", says: "v0.1.0 already exists"},
 		"older":            {version: "v0.1.0-rc.1", says: "older than v0.1.0"},
 		"no section":       {version: "v0.3.0", says: "'## v0.3.0'"},
 		"an empty section": {"echo '## v0.2.0' >CHANGELOG.md; git commit -qam empty", "v0.2.0", "", "is empty"},
-		"a nested tag":     {"git tag observe/b/v0.2.0", "v0.2.0", "", "observe/b/v0.2.0 exists"},
+		"another README":   {"echo >README.md; git commit -qam empty", "v0.2.0", "", "README.md must have one line"},
+		"no translation":   {"echo >README.zh-CN.md; git commit -qam empty", "v0.2.0", "", "README.zh-CN.md must have one line"},
+		"a nested tag":     {"git tag observe/b/v0.2.0", "v0.2.0", "", "observe/b/v0.2.0 already exists"},
 		"a changed file":   {"echo >>doc.go", "v0.2.0", "", "M doc.go"},
 		"a new file":       {"touch new.go", "v0.2.0", "", "?? new.go"},
 		"no branch":        {"git switch -q --detach", "v0.2.0", "", "no branch"},
