@@ -19,6 +19,9 @@ var _ ownerChecker = (*Lock)(nil)
 // redlatch.WithOwner, o stands for the owner with the same number in each member's client. The
 // members are queried concurrently. ctx limits the queries and their retries.
 //
+// If the lock was acquired with a context that already held some members, the members have two
+// owners, and IsHeldBy is false for both. Check the hold's context instead.
+//
 // IsHeldBy returns false and the members' errors if too many queries fail to determine the result.
 // A member without an IsHeldBy method counts as a failed query.
 func (l *Lock) IsHeldBy(ctx context.Context, o redlatch.Owner) (bool, error) {
