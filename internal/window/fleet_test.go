@@ -84,7 +84,7 @@ func (c *modelClient) call() {
 		c.section(credit, c.now)
 		return
 	}
-	ticket := c.window.Enqueue(c.instant(), Request{Deadline: c.instant().Add(c.deadline), WaitEnds: NoDeadline})
+	ticket := c.window.Enqueue(c.instant(), Request{Deadline: c.instant().Add(c.deadline), WaitEnds: NoDeadline, CallTime: c.deadline})
 	c.waiting[ticket] = c.now
 	c.oldest = append(c.oldest, ticket)
 	c.at(c.now+c.deadline, func() {

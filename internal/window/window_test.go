@@ -315,3 +315,15 @@ func TestHurriedCallsWeighMostOnlyAtABusyServer(t *testing.T) {
 		assert.Equal(t, c.throttles, !silent.Take(now.Add(c.delay), 5*time.Second).Valid(), "%s, silence", name)
 	}
 }
+
+func TestHurriedCallsThatGetNoCreditDoNotShortenTheBudget(t *testing.T) {
+	t.Parallel()
+	w, now := New(false, lease), clock.Instant(time.Minute)
+	for range wide {
+		require.True(t, w.Take(now, time.Second).Valid())
+	}
+	for range 100 {
+		require.False(t, w.Take(now, minBudget).Valid())
+	}
+	assert.Equal(t, time.Second, w.sizer.budget())
+}
