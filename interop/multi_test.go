@@ -85,7 +85,7 @@ func sharesCounters(t *testing.T, p pair) {
 			release(t, java)
 		}
 	}
-	script, _ := lua.Lookup("fenced_acquire_all")
+	script, _ := lua.Lookup("acquire_all")
 	require.True(t, slices.ContainsFunc(seen.Commands(t), func(c redistest.Command) bool { return slices.Contains(c.Args, script.SHA1) }),
 		"Go took the members one by one")
 }

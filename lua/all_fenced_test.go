@@ -17,7 +17,7 @@ func (all several) acquireFenced(idle time.Duration, fenced ...*fixture) luacall
 	for _, s := range fenced {
 		counters = append(counters, s.token)
 	}
-	return luacall.FencedAcquireAll(all.acquire(true).Keys, counters, idle, own, lease, true, "")
+	return luacall.AcquireAll(all.acquire(true).Keys, counters, idle, own, lease, true, "")
 }
 
 func TestFencedAcquireAllDrawsATokenFromEachCounter(t *testing.T) {

@@ -21,8 +21,6 @@ import (
 	"github.com/redlatch/redlatch/rlock"
 )
 
-var acquiresAllFenced = fixture.RunsScript("fenced_acquire_all")
-
 // tokenOf2096 is ahead of the clock, so a counter with this value goes up by one.
 const tokenOf2096 = 4_000_000_000_000_000
 
@@ -110,7 +108,7 @@ func TestSingleAttemptNamesTheMemberWhoseCounterIsBroken(t *testing.T) {
 
 func TestFencedMembersHaveTheNewestTokensAfterALostAnswer(t *testing.T) {
 	t.Parallel()
-	fixture.EachFaultOf(t, fixture.RecoverableFaults, acquiresAllFenced, func(r *fixture.Fixture, _ fixture.Fault, late func()) {
+	fixture.EachFaultOf(t, fixture.RecoverableFaults, acquiresAll, func(r *fixture.Fixture, _ fixture.Fault, late func()) {
 		fixture.AwaitColocation(r, r.Client)
 		time.AfterFunc(fixture.CommandTimeout()*3/2, late)
 		hold := r.Take(allFenced(r.Client, "a", fixture.LockName))

@@ -5,31 +5,31 @@ import "maps"
 // These are the rules of the scripts that take and release several locks at once.
 var multiRules = []rule{
 	{
-		"at once: a busy member keeps the request from all", "lua/multi/fragments/check_all.lua",
+		"at once: a busy member keeps the request from all", "lua/multi/acquire_all.lua",
 		"    if redis.call('exists', lock) == 1 then", "    if lock == KEYS[1] and redis.call('exists', lock) == 1 then",
 	},
 	{
-		"at once: the latch of any member blocks the request", "lua/multi/fragments/check_all.lua",
+		"at once: the latch of any member blocks the request", "lua/multi/acquire_all.lua",
 		"elseif redis.call('exists', latch) == 1 then", "elseif latch == KEYS[2] and redis.call('exists', latch) == 1 then",
 	},
 	{
-		"at once: a member whose line has waiters is busy", "lua/multi/fragments/check_all.lua",
+		"at once: a member whose line has waiters is busy", "lua/multi/acquire_all.lua",
 		"elseif waits then", "elseif false then",
 	},
 	{
-		"at once: waiters outside of the line are counted", "lua/multi/fragments/check_all.lua",
+		"at once: waiters outside of the line are counted", "lua/multi/acquire_all.lua",
 		"return all > 0 and all > receivers(line, '')", "return false",
 	},
 	{
-		"at once: a refused command leaves no member", "lua/multi/fragments/grant_all.lua",
+		"at once: a refused command leaves no member", "lua/multi/acquire_all.lua",
 		"for taken = 1, i, 4 do", "for taken = 1, 0 do",
 	},
 	{
-		"at once: each fenced member draws from its own counter", "lua/multi/fenced_acquire_all.lua",
+		"at once: each fenced member draws from its own counter", "lua/multi/acquire_all.lua",
 		"nextTokenOf(KEYS[i])", "nextTokenOf(KEYS[#KEYS])",
 	},
 	{
-		"at once: no member is granted without its token", "lua/multi/fenced_acquire_all.lua",
+		"at once: no member is granted without its token", "lua/multi/acquire_all.lua",
 		"        return refusal", "        fencing = '1'",
 	},
 	{

@@ -9,7 +9,7 @@ var waiterRules = []rule{
 		"redis.call('hdel', KEYS[1], name)", "",
 	},
 	{
-		"undo: a server without DEL keeps no member", "lua/multi/fragments/grant_all.lua",
+		"undo: a server without DEL keeps no member", "lua/multi/acquire_all.lua",
 		"redis.pcall('hdel', KEYS[taken], owner)", "",
 	},
 	{

@@ -39,7 +39,7 @@ const (
 // The engine's recounts give no trust, and so need no proof.
 var proofs = map[proof]string{
 	commit: `acquire acquire_all reenter hand_off fair_acquire fair_hand_off fenced_acquire fenced_reenter fenced_hand_off
-		fenced_acquire_all grouped_acquire grouped_reenter grouped_hand_off read_acquire read_set write_acquire write_set
+		grouped_acquire grouped_reenter grouped_hand_off read_acquire read_set write_acquire write_set
 		fair_take_or_leave transfer ticket_extend permits_acquire permits_move permits_release_ids
 		semaphore_acquire semaphore_add semaphore_set semaphore_undo
 		countdown_set countdown_lower counter_delete counter_expire counter_settle`,
