@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/redlatch/redlatch/internal/chans"
 	"github.com/redlatch/redlatch/internal/clip"
 	"github.com/redlatch/redlatch/internal/reply"
 )
@@ -92,12 +93,7 @@ func newLink(h *Hub, o Options) *link {
 }
 
 // notify makes run look at the table. It never blocks.
-func (l *link) notify() {
-	select {
-	case l.work <- struct{}{}:
-	default:
-	}
-}
+func (l *link) notify() { chans.Notify(l.work) }
 
 // run owns the connection. It ends with Close.
 func (l *link) run() {

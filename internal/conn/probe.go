@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/chans"
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
@@ -15,12 +16,7 @@ func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
 // RequestProbe sends a signal on the ProbeRequests channel, without blocking. Pending signals are
 // merged, because one probe serves them all.
-func (s *Server) RequestProbe() {
-	select {
-	case s.probeRequests <- struct{}{}:
-	default:
-	}
-}
+func (s *Server) RequestProbe() { chans.Notify(s.probeRequests) }
 
 // Connections returns how many shared connections have been opened so far. When the number changes,
 // the server may have restarted.

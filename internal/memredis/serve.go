@@ -3,6 +3,8 @@ package memredis
 import (
 	"net"
 	"sync"
+
+	"github.com/redlatch/redlatch/internal/chans"
 )
 
 // Serve serves a connection until it ends, and closes it.
@@ -18,10 +20,7 @@ func (s *Server) Serve(conn net.Conn) {
 		mu.Lock()
 		defer mu.Unlock()
 		out = append(out, b...)
-		select {
-		case more <- struct{}{}:
-		default:
-		}
+		chans.Notify(more)
 	})
 	go func() {
 		defer close(done)

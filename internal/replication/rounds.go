@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/redlatch/redlatch/config"
+	"github.com/redlatch/redlatch/internal/chans"
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
@@ -214,11 +215,4 @@ func awaitAll(channels []<-chan struct{}, deadline time.Time) bool {
 	return true
 }
 
-func isPending(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return false
-	default:
-		return true
-	}
-}
+func isPending(c <-chan struct{}) bool { return !chans.IsClosed(c) }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/redlatch/redlatch/internal/chans"
 	"github.com/redlatch/redlatch/internal/clock"
 	"github.com/redlatch/redlatch/internal/conn"
 	"github.com/redlatch/redlatch/internal/fault"
@@ -160,7 +161,7 @@ func (a *Outages) failedLocked(address string, err error) *outage {
 		a.open[address] = o
 		a.anyOpen.Store(true)
 		a.session.Log.Warn("an outage has begun", "server", address, "error", err)
-		Notify(a.begun)
+		chans.Notify(a.begun)
 	}
 	o.err = err
 	if o.state == outageRecovering {

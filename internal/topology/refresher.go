@@ -8,6 +8,7 @@ import (
 
 	"github.com/cenkalti/backoff/v4"
 
+	"github.com/redlatch/redlatch/internal/chans"
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
@@ -43,12 +44,7 @@ func (t *Topology) RequestRefresh() {
 
 // requestOnce requests a single scan. One scan is enough after MOVED, because the slot already has
 // its new master. If the scan misses the change, the next MOVED requests another scan.
-func (r *refresher) requestOnce() {
-	select {
-	case r.requested <- struct{}{}:
-	default:
-	}
-}
+func (r *refresher) requestOnce() { chans.Notify(r.requested) }
 
 // dropMovedRequest discards a pending scan request that only MOVED replies have caused, because the
 // scan that is about to start covers them. A request caused by a failure stays pending, so that run

@@ -3,6 +3,8 @@ package wait
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/redlatch/redlatch/internal/chans"
 )
 
 // promptCancel is the time after the return of Lock within which a cancellation is taken for the
@@ -18,14 +20,5 @@ type afterLock struct {
 
 // watch must be called when the call returns its hold. done belongs to the caller's context.
 func (a *afterLock) watch(done <-chan struct{}) *time.Timer {
-	return time.AfterFunc(promptCancel, func() { a.contextLived.Store(!isClosed(done)) })
-}
-
-func isClosed(done <-chan struct{}) bool {
-	select {
-	case <-done:
-		return true
-	default:
-		return false
-	}
+	return time.AfterFunc(promptCancel, func() { a.contextLived.Store(!chans.IsClosed(done)) })
 }
