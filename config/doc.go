@@ -45,7 +45,8 @@
 //
 //   - The server and Database, and NameMapper. Otherwise there are two locks instead of one.
 //   - FairLockWaitTimeout. Otherwise live waiters are removed from the queue of a fair lock.
-//   - LockWatchdogTimeout, if Java services read the same read/write lock; see package rwlock.
+//   - LockWatchdogTimeout, if Java services with Redisson before 4.9.0 read the same read/write
+//     lock; see package rwlock.
 //   - ShardedSubscriptionMode, on a cluster. Otherwise waiters miss messages and wake only when
 //     they time out. PlainAndSharded works with both modes.
 //

@@ -9,8 +9,8 @@ import (
 	"github.com/redlatch/redlatch"
 )
 
-// This file is the model: what guarantees.md, tickets.md, and the comments of the options and of
-// package rlock promise about a lease. It sends nothing, and does not look at the servers.
+// This file is the model: what guarantees.md, tickets.md, and the comments of the options promise
+// about a lease. It sends nothing, and does not look at the servers.
 
 var never = time.Date(3000, 1, 1, 0, 0, 0, 0, time.UTC)
 
