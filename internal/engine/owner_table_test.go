@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/redlatch/redlatch/internal/kinds"
+	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/session"
 )
 
@@ -25,9 +26,9 @@ func TestHoldingTableWorksAsOneMap(t *testing.T) {
 			known := want[o.key()]
 			require.Same(t, known, table.get(o.lock, o.thread))
 			if known == nil {
-				table.add(o)
-				want[o.key()] = o
+				want[o.key()] = table.getOrAdd(o.lock, ownership.Owner{Thread: o.thread})
 			} else {
+				require.Same(t, known, table.getOrAdd(o.lock, ownership.Owner{Thread: o.thread}))
 				table.remove(known)
 				delete(want, o.key())
 			}

@@ -72,7 +72,8 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 		// would then leave orphans in turn.
 		return true, errOrphan
 	}
-	o := w.attemptOnce()
+	o := w.Call.Attempt()
+	w.returnCredit(o.Err)
 	switch {
 	case o.Result == Done:
 		return true, nil

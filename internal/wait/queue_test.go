@@ -85,13 +85,13 @@ func TestWaiterThatMayAskOnceDoesNotAskTooEarly(t *testing.T) {
 	qs := newQueues()
 	first, named := join(t.Context(), qs), join(t.Context(), qs)
 	first.queue.notBefore, named.priority = clock.Instant(time.Hour), TryFirst
-	refusal, _ := named.AdmitLocked()
+	refusal, _ := named.AdmitLocked(0)
 	require.Equal(t, Early, refusal.Result)
 	named.refused = true
-	refusal, _ = named.AdmitLocked()
+	refusal, _ = named.AdmitLocked(0)
 	require.Equal(t, Behind, refusal.Result)
 	named.priority = Reenters
-	_, admitted := named.AdmitLocked()
+	_, admitted := named.AdmitLocked(0)
 	require.True(t, admitted)
 }
 
