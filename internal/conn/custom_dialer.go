@@ -20,9 +20,8 @@ func (f customDialer) dial(ctx context.Context, network, address string) (net.Co
 	if err == nil && conn == nil {
 		err = errNoConnection
 	}
-	var known *net.OpError
 	switch {
-	case errors.As(err, &known):
+	case errors.As(err, new(*net.OpError)):
 		return nil, err
 	case err != nil:
 		return nil, &net.OpError{Op: "dial", Net: network, Err: err}

@@ -48,10 +48,10 @@ func TestFailedHandshakeDoesNotCountAsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		d := dialer{life: t.Context(), slowHandshakes: new(SlowHandshakes)}
+		d := dialer{life: t.Context(), Target: Target{SlowHandshakes: new(SlowHandshakes)}}
 		d.custom = func(context.Context, string, string) (net.Conn, error) { return near, nil }
 		_, err := d.connect(t.Context(), "127.0.0.1:1", "", &net.Dialer{Timeout: time.Second}, &tls.Config{MinVersion: tls.VersionTLS13})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.False(t, d.slowHandshakes.Active())
+		require.False(t, d.SlowHandshakes.Active())
 	})
 }

@@ -12,8 +12,8 @@ import (
 // handshake runs the TLS handshake on a new connection to address, and closes conn if that fails.
 // connect is how long conn took to open.
 func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, address string, connect time.Duration) (net.Conn, error) {
-	if d.handshakeLog != nil {
-		end := d.handshakeLog.watch(address, connect)
+	if d.HandshakeLog != nil {
+		end := d.HandshakeLog.watch(address, connect)
 		defer end()
 	}
 	began := time.Now()
@@ -28,8 +28,8 @@ func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, ad
 		}
 		return nil, err
 	}
-	if d.slowHandshakes != nil {
-		d.slowHandshakes.noteHandshake(time.Since(began), connect)
+	if d.SlowHandshakes != nil {
+		d.SlowHandshakes.noteHandshake(time.Since(began), connect)
 	}
 	return encrypted, nil
 }

@@ -30,7 +30,7 @@ func TestSessionsAreKeptForEachHostAndPort(t *testing.T) {
 		MinVersion: tls.VersionTLS12, RootCAs: redistest.Roots(certificate), ClientSessionCache: tls.NewLRUClientSessionCache(0),
 	}
 	resumes := func(host, port string) bool {
-		d := dialer{network: "tcp4", life: t.Context()}
+		d := dialer{Target: Target{Network: "tcp4"}, life: t.Context()}
 		conn, err := d.connect(t.Context(), "localhost:"+port, host, &net.Dialer{Timeout: time.Minute}, settings)
 		require.NoError(t, err)
 		defer conn.Close()

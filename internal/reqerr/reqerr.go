@@ -31,8 +31,7 @@ func FromServer(err error) bool {
 	if err == nil {
 		return false
 	}
-	var request *requestError
-	return errors.As(err, &request) || replication.AwaitsReplicas(err)
+	return errors.As(err, new(*requestError)) || replication.AwaitsReplicas(err)
 }
 
 // ErrNoAnswer is a request without an answer of which nothing else is known.
@@ -119,12 +118,11 @@ func Describe(err error) error {
 	case reply.CrossSlot:
 		return fmt.Errorf("%w: its keys are in different cluster slots: %w", fault.ErrBadName, err)
 	}
-	var refused *pubsub.RefusedError
 	var request *requestError
 	switch {
 	case errors.Is(err, fault.ErrUnavailable): // it is described already
 		return err
-	case errors.As(err, &refused): // it says what to do
+	case errors.As(err, new(*pubsub.RefusedError)): // it says what to do
 		return &unavailable{err}
 	case !errors.As(err, &request):
 		return err
