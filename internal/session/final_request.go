@@ -17,8 +17,6 @@ func (s *Session) AfterCallLocked(timeout time.Duration, request func(ctx contex
 		ctx, cancel := context.WithTimeout(s.Life, timeout)
 		defer cancel()
 		request(ctx)
-		s.Mu.Lock()
-		defer s.Mu.Unlock()
-		s.FinishLocked()
+		s.Finish()
 	})
 }
