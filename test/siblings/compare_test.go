@@ -214,7 +214,8 @@ func abandoning(lock redlatch.Locker, f work) work {
 	})
 }
 
-// retrying repeats an attempt that has run out of time to wait.
+// retrying repeats an attempt that has run out of time to wait. Its pauses vary, because single
+// attempts at a fixed interval could miss each gap between another process's holds.
 func retrying(attempt, pause work) work {
 	return func(ctx context.Context) error {
 		for {
@@ -223,7 +224,7 @@ func retrying(attempt, pause work) work {
 			if !gaveUp || ctx.Err() != nil {
 				return err
 			}
-			_ = pause(ctx)
+			_ = after(rand.N(5*ms), pause)(ctx)
 		}
 	}
 }
