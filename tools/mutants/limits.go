@@ -80,7 +80,7 @@ var limitRules = []struct {
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: it ends a nested hold", "internal/engine/nested_lease.go",
-		"if hold.ownLimit {", "if !OUT && hold.ownLimit {",
+		"case h.ownLimit:", "case !OUT && h.ownLimit:",
 	}, "test/life", "TestMaxHoldOfAReentryCancelsAndEndsOnlyThatReentry"},
 	{rule{
 		"limit: a longer one inside keeps a nested hold", "internal/engine/fixed_lease.go",
