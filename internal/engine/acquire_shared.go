@@ -1,13 +1,10 @@
 package engine
 
 import (
-	"context"
 	"fmt"
-	"time"
 
 	"github.com/redlatch/redlatch/internal/acquire"
 	"github.com/redlatch/redlatch/internal/event"
-	"github.com/redlatch/redlatch/internal/ownership"
 	"github.com/redlatch/redlatch/internal/reqerr"
 	"github.com/redlatch/redlatch/internal/session"
 	"github.com/redlatch/redlatch/internal/wait"
@@ -38,27 +35,14 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 	return nil
 }
 
-// callEvent contains the parts of an event that an acquiring call supplies.
-type callEvent struct {
-	kind      event.Kind
-	ctx       context.Context // carries the caller's values to the observers
-	lock      *Lock
-	owner     ownership.Owner
-	took      time.Duration // time since the call began
-	roundTrip time.Duration // duration of the request that was granted; 0 if there was none
-	err       error
-	blame     wait.Blame
-	member    bool // a multi-lock has made the call
-}
-
-// reportCall queues an event of an acquiring call for the observers. Callers check Events.Wants
-// first, so that a client without observers does not read the clock.
-func (e *Engine) reportCall(c *callEvent) {
-	c.owner.Client = e.session.ID
-	e.session.Events.Report(event.Event{
-		Kind: c.kind, Context: c.ctx, Lock: c.lock.Name, LockKind: c.lock.Kind.Name, Owner: c.owner,
-		Took: c.took, RoundTrip: c.roundTrip, Err: c.err, Cause: c.blame.Cause(c.err, c.took), Member: c.member,
-	})
+// reportCall completes an event of a call that acquires l, and queues it for the observers. blame
+// says what the call has waited for. Callers on the way of a free lock check Events.Wants first, so
+// that a client without observers does not read the clock.
+func (e *Engine) reportCall(l *Lock, blame wait.Blame, report event.Event) {
+	report.Lock, report.LockKind = l.Name, l.Kind.Name
+	report.Owner.Client = e.session.ID
+	report.Cause = blame.Cause(report.Err, report.Took)
+	e.session.Events.Report(report)
 }
 
 // awaitCleanUp waits up to session.CancelGrace for the resolver to undo what a failed call's

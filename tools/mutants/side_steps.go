@@ -18,7 +18,7 @@ var sideStepRules = []rule{
 	},
 	{
 		"side steps: a lock's failed check is repeated soon", "internal/engine/renew_check.go",
-		"r.firstCheck && r.purpose", "!OUT && r.firstCheck && r.purpose",
+		"r.firstCheck && r.isCheck", "!OUT && r.firstCheck && r.isCheck",
 	},
 	{
 		"side steps: a permit's failed check is repeated soon", "semaphore/renew.go",
