@@ -14,5 +14,5 @@ func ResumedThread(ticket int64) int64 {
 // Resumes says whether a thread id can have come from that of a ticket by ResumedThread. Of other
 // fresh ones, one in 1024 passes.
 func Resumes(thread, ticket int64) bool {
-	return IsTicket(ticket) && CheckThread(thread) != nil && (thread-ticket)&(marks-1) == 0
+	return IsTicket(ticket) && IsFresh(thread) && (thread-ticket)&(marks-1) == 0
 }
