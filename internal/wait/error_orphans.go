@@ -38,9 +38,6 @@ type orphan struct {
 // wants that key, and lets the grant's release pass a backlog of other releases.
 func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}, preferLocked func()) {
 	all := &qs.orphans
-	if all.byName == nil {
-		all.byName = make(map[string][]orphan)
-	}
 	if !slices.ContainsFunc(all.byName[name], func(o orphan) bool { return o.gone == gone }) {
 		all.last++
 		all.byName[name] = append(all.byName[name], orphan{all.last, gone, preferLocked})
@@ -115,7 +112,7 @@ func (w *Waiter[C]) wakeFirstIfOrphansGone() {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	if first := w.queue.first; first.behindOrphan() && first.nextOrphanLocked() == nil {
-		first.wakeLocked()
+		first.WakeLocked()
 	}
 }
 
@@ -124,8 +121,7 @@ func (w *Waiter[C]) wakeFirstIfOrphansGone() {
 func (w *Waiter[C]) awaitOrphans(ctx context.Context) error {
 	// Use a timer and not a context derived from ctx. A derived context would read ctx from its
 	// timer's goroutine, possibly after the call has returned.
-	timeout := time.NewTimer(w.session.Timeouts.Command)
-	defer timeout.Stop()
+	timeout := time.After(w.session.Timeouts.Command)
 	for {
 		w.session.Mu.Lock()
 		gone := w.nextOrphanLocked()
@@ -137,7 +133,7 @@ func (w *Waiter[C]) awaitOrphans(ctx context.Context) error {
 		case <-gone:
 		case <-w.rejecting():
 			return fault.ErrClosed
-		case <-timeout.C:
+		case <-timeout:
 			return errOrphan
 		case <-ctx.Done():
 			return errOrphan

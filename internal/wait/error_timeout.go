@@ -21,11 +21,11 @@ func (w *Waiter[C]) withOutage(stopErr error) error {
 	return reqerr.EndedBecauseOf(stopErr, outage)
 }
 
-// explainStop takes the result of a sleep behind other waiters, and adds the queue's outage, if
-// any, to an error. It leaves the error of an expired wait limit unchanged, because timeoutResult
-// adds the outage to that error.
+// explainStop adds the queue's outage, if any, to the error that has ended a sleep behind other
+// waiters. It leaves the error of an expired wait limit unchanged, because timeoutResult adds the
+// outage to that error.
 func (w *Waiter[C]) explainStop(err error) error {
-	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
+	if errors.Is(err, fault.ErrNotAcquired) {
 		return err
 	}
 	return w.withOutage(err)

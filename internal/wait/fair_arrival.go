@@ -54,7 +54,7 @@ func (w *Waiter[C]) joinArrivalsLocked() {
 	if all[lock] == nil {
 		all[lock] = list.New()
 	}
-	w.arrival = all[lock].PushBack(arrival{w.session.Now(), w.wakeLocked})
+	w.arrival = all[lock].PushBack(arrival{w.session.Now(), w.WakeLocked})
 }
 
 func (w *Waiter[C]) leaveArrivals() {

@@ -56,7 +56,7 @@ func (w *Waiter[C]) wakeForDeadlinePoll() {
 		delete(qs.deadlinePolls, lock)
 	})
 	w.wokenForDeadlinePoll = true
-	w.wakeLocked()
+	w.WakeLocked()
 }
 
 // shareDeadlinePollLocked runs after a grant. If the attempt was a deadline poll, this waiter has

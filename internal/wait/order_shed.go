@@ -66,7 +66,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 		} else if w.state == StateWaiting && w.queue.evidence.taken() {
 			s.leaveDemandLocked()
 			w.queueErr = errShed
-			w.wakeLocked()
+			w.WakeLocked()
 			return
 		}
 	}

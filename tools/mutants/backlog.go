@@ -46,7 +46,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: a cancellation after Lock is no hang-up", "internal/wait/order_afterlock.go",
-		"Store(!isClosed(done))", "Store(OUT || !isClosed(done))",
+		"Store(!chans.IsClosed(done))", "Store(OUT || !chans.IsClosed(done))",
 	},
 	{
 		"backlog: hang-ups spare a waiter with a near limit", "internal/wait/order_hangup.go",
