@@ -150,12 +150,12 @@ func (s *scanner) beginBulk(n int) error {
 
 // beginList starts an array or a map. values equals entries for an array, and is twice as large for
 // a map.
-func (s *scanner) beginList(entries, values int, done func(byte, []byte) error) error {
-	if entries > maxReplyElements-s.elements || len(s.open) == maxReplyDepth {
+func (s *scanner) beginList(elements, values int, done func(byte, []byte) error) error {
+	if elements > maxReplyElements-s.elements || len(s.open) == maxReplyDepth {
 		return errHugeReply
 	}
-	s.elements += entries
-	if entries == 0 {
+	s.elements += elements
+	if elements == 0 {
 		return s.endValue(done)
 	}
 	s.open = append(s.open, values)

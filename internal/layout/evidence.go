@@ -133,15 +133,15 @@ func (e *Evidence) AddressOf(c Claim) string {
 func firstLayout(views []View) (first *Evidence, votes int, err error) {
 	err = errNoMasters
 	for _, v := range views {
-		group := len(Related(&Evidence{Servers: v.Servers}, views))
-		if group < votes || group == votes && v.BelongsTo(&Evidence{Servers: first.Servers}) {
+		related := len(Related(&Evidence{Servers: v.Servers}, views))
+		if related < votes || related == votes && v.BelongsTo(&Evidence{Servers: first.Servers}) {
 			continue
 		}
 		next, _ := (&Evidence{Servers: v.Servers}).merge(views)
 		switch {
 		case len(next.Draft.Masters) == 0:
-		case group > votes:
-			first, votes, err = next, group, nil
+		case related > votes:
+			first, votes, err = next, related, nil
 		case !next.Draft.same(first.Draft):
 			err = errNoMasters
 		}

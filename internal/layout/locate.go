@@ -40,13 +40,13 @@ func (e *Evidence) Sample(seeds []string) []string {
 	if e == nil || !e.Doubted.IsZero() {
 		return nil
 	}
-	confirming := 0
+	ownClaims := 0
 	for _, c := range e.Claims {
 		if c.InForce && c.own {
-			confirming++
+			ownClaims++
 		}
 	}
-	if confirming < enoughViews {
+	if ownClaims < enoughViews {
 		return nil
 	}
 	sample := e.ToAsk()

@@ -70,8 +70,8 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 
 // mergeAliases makes one peer of the entries with the same run id. That peer has the first address
 // that is not down.
-func mergeAliases(entries []Peer) (peers []Peer) {
-	for _, second := range entries {
+func mergeAliases(listed []Peer) (peers []Peer) {
+	for _, second := range listed {
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.RunID != "" && p.RunID == second.RunID })
 		if i < 0 {
 			peers = append(peers, second)
