@@ -39,22 +39,24 @@
 // requests in flight measures no new round trip, and so keeps the longer time when the route is
 // quick again. An idle client notices a frozen server within 12 s, or some seconds later with TLS.
 //
-// A dial can get no answer although its server is healthy. So a dial to a master gets spare dials
-// beside it (spare.go). Once Open has found the masters, no other server gets spare dials, so one
-// unanswered dial can keep the client from a replica or a sentinel for ConnectTimeout. If the first
-// address of a host name is silent, spare dials reach none of its further addresses in that IP
-// family: a spare dial lasts 1 s, and Go gives each address at least 2 s.
+// A dial can get no answer although its server is healthy. So while a dial to a master is
+// unanswered, the client starts extra dials in parallel, called spare dials (spare.go). Once Open
+// has found the masters, no other server gets spare dials, so one unanswered dial can keep the
+// client from a replica or a sentinel for ConnectTimeout. If the first address of a host name is
+// silent, spare dials reach none of its further addresses in that IP family: a spare dial lasts
+// 1 s, and Go gives each address at least 2 s.
 //
-// With TLS, the client leaves a killed or demoted master behind a silent address a second or two
-// later than without TLS.
+// With TLS, the client needs a second or two longer to leave a killed or demoted master whose
+// address has gone silent.
 //
 // After a delayed TLS handshake, a server's handshakes count as slow for some seconds
 // ([SlowHandshakes]). A connection to that server may then be silent for longer, and lock requests
 // avoid the synchronous connection.
 //
-// A connection is suspect after this process was suspended, or after another connection to the same
-// server broke. The next request then gets a new connection, if the server accepts connections.
-// With the defaults, a suspension counts from 8.5 s. health.go has the states of a connection.
+// A connection may be broken after this process was suspended, or after another connection to the
+// same server broke. The next request then gets a new connection, if the server accepts
+// connections. With the defaults, a suspension counts from 8.5 s. health.go has the states of a
+// connection.
 //
 // A connection is also closed when the server violates the protocol. That happens before rueidis
 // reads an oversized reply or a reply without a request, either of which would crash the process.

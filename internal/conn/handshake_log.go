@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// loggedDelay is the delay of a handshake from which the log reports it. With the default
-	// timeouts, a client takes a connection for silent after about this time.
+	// loggedDelay is how late a TLS handshake must be to be logged as slow. With the default
+	// timeouts, a client considers a connection silent after about this time.
 	loggedDelay = time.Second
-	// calmPeriod is how long no handshake must be slow before the log reports the end. It exceeds
-	// maxSlowPeriod, during which a client avoids handshakes, and so sees no slow handshakes.
+	// calmPeriod is how long no handshake must be slow before the log says that handshakes are no
+	// longer slow. It exceeds maxSlowPeriod, during which a client avoids handshakes, and so sees no
+	// slow handshakes.
 	calmPeriod = maxSlowPeriod + reviewInterval
-	// reviewInterval is how often the log looks for that end.
+	// reviewInterval is how often HandshakeLog checks whether handshakes are still slow.
 	reviewInterval = 5 * time.Second
 	// reminderInterval is the time between the log lines while handshakes stay slow.
 	reminderInterval = 30 * time.Second
@@ -28,10 +29,10 @@ const (
 type HandshakeLog struct {
 	log *slog.Logger
 
-	mu      sync.Mutex  // guards the rest
+	mu      sync.Mutex  // guards the fields below
 	review  *time.Timer // nil unless the log says that handshakes are slow
-	began   time.Time   // when the log first said so
-	logged  time.Time   // when the log last said so
+	began   time.Time   // when the log first said that handshakes are slow
+	logged  time.Time   // when the log last said that handshakes are slow
 	last    time.Time   // when the latest slow handshake ended
 	server  string      // the server of the latest slow handshake
 	count   int         // the slow handshakes since began
@@ -43,7 +44,8 @@ type HandshakeLog struct {
 func NewHandshakeLog(log *slog.Logger) *HandshakeLog { return &HandshakeLog{log: log} }
 
 // watch times a handshake that begins now, until the caller calls end. connect is how long the
-// network connection took to open, and twice that time is no delay, as for [SlowHandshakes].
+// network connection took to open, and a handshake is late only after twice that time, as for
+// [SlowHandshakes].
 func (l *HandshakeLog) watch(server string, connect time.Duration) (end func()) {
 	limit := 2*connect + loggedDelay
 	timer := time.AfterFunc(limit, func() { l.noteSlow(server, limit) })

@@ -19,8 +19,8 @@ type lookupError struct {
 func (e *lookupError) Error() string { return "no answer to the DNS lookup of " + e.host }
 func (e *lookupError) Unwrap() error { return e.err }
 
-// SilentStep returns an error that names the step of a dial that has caused err by getting no
-// reply: a DNS lookup, or a TLS handshake. For any other cause it returns nil. The result does not
+// UnansweredDialStep returns an error that names the step of a dial that got no reply and so caused
+// err: a DNS lookup, or a TLS handshake. For any other cause it returns nil. The result does not
 // wrap a context's error.
 func SilentStep(err error) error {
 	if lookup, ok := errors.AsType[*lookupError](err); ok {

@@ -9,9 +9,9 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// ProbeRequests returns a channel that signals when the server should be probed with Reach: after
-// the shared connection has ended or been replaced, and after RequestProbe. Only one goroutine may
-// read the channel.
+// ProbeRequests returns a channel that signals when the server should be probed with
+// [Server.Probe]: after the shared connection has ended or been replaced, and after RequestProbe.
+// Only one goroutine may read the channel.
 func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
 // RequestProbe sends a signal on the ProbeRequests channel, without blocking. Pending signals are
@@ -47,10 +47,10 @@ func (c *connector) noteConnected(conn *Conn) {
 	}
 }
 
-// probeKey is the context key that marks a request as a probe by Reach.
+// probeKey is the context key that marks a request as sent by [Server.Probe].
 type probeKey struct{}
 
-// Reach probes the server with PING, and connects first if necessary. The error is nil after any
+// Probe sends PING to the server, and connects first if necessary. The error is nil after any
 // reply, even an error reply. loading says that the server still loads its data. A failed probe
 // starts no pause between attempts to connect, because requests would fail during that pause even
 // if the server were back.

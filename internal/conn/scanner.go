@@ -33,7 +33,7 @@ type scanner struct {
 	head     []byte // the start of the reply's first value, if that is a string
 	headDone bool   // head is complete
 	bytes    int    // the total size of the reply's bulk strings so far
-	elements int    // the total number of entries in the reply's arrays and maps so far
+	elements int    // the total number of elements in the reply's arrays and maps so far
 }
 
 // maxHead is how many bytes of a reply's first string the scanner keeps.
@@ -148,8 +148,8 @@ func (s *scanner) beginBulk(n int) error {
 	return nil
 }
 
-// beginList starts an array or a map. values equals entries for an array, and is twice as large for
-// a map.
+// beginList starts an array or a map. values equals elements for an array, and is twice as large
+// for a map.
 func (s *scanner) beginList(elements, values int, done func(byte, []byte) error) error {
 	if elements > maxReplyElements-s.elements || len(s.open) == maxReplyDepth {
 		return errHugeReply

@@ -17,8 +17,8 @@ const (
 // SlowHandshakes records whether a server has recently delayed a TLS handshake. It is safe for
 // concurrent use.
 //
-// Redis does handshakes on the thread that serves all requests, and a client answers delayed
-// requests with new connections. So a fleet could keep a server busy with handshakes forever. While
+// Redis does handshakes on the thread that serves all requests, and a client opens new connections
+// when its requests are delayed. So a fleet could keep a server busy with handshakes forever. While
 // handshakes are slow, a client postpones the connections that it can do without.
 type SlowHandshakes struct {
 	until atomic.Pointer[time.Time] // nil unless handshakes count as slow
@@ -32,7 +32,7 @@ func (s *SlowHandshakes) noteHandshake(took, connect time.Duration) {
 	if half <= 0 {
 		return
 	}
-	until := time.Now().Add(half + rand.N(half)) // so that a fleet does not resume in step
+	until := time.Now().Add(half + rand.N(half)) // so that clients do not all resume at once
 	for {
 		before := s.until.Load()
 		if before != nil && before.After(until) || s.until.CompareAndSwap(before, &until) {

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// spareInterval is how long a dial runs before it gets a spare dial, and how long each spare lasts.
+// spareInterval is how long a dial runs before a spare dial starts in parallel, and how long each
+// spare dial lasts.
 const spareInterval = time.Second
 
 // netDial opens a network connection, and returns when ctx ends.
 type netDial func(ctx context.Context) (net.Conn, error)
 
-// dialWithSpares runs first, and starts spare beside it after each spareInterval at which wanted
-// returns true. It returns the earliest connection, or the error of first.
+// dialWithSpares dials with first, and in parallel with spare after each spareInterval at which
+// wanted returns true. It returns the earliest connection, or the error of first.
 //
 // The kernel repeats an unanswered SYN from the same port, so a load balancer or a router sends
 // each copy to the same dead end. A spare dial has another port. The first dial keeps running,

@@ -43,8 +43,8 @@ func (d *dialer) peerOf(conn net.Conn, dialled string) string {
 	return conn.RemoteAddr().String()
 }
 
-// withSessionsOf returns settings that keep the sessions of peer apart from those of other servers.
-// It leaves t unchanged.
+// withSessionsOf returns a TLS config that keeps the cached sessions of peer apart from those of
+// other servers. It leaves t unchanged.
 func withSessionsOf(peer string, t *tls.Config) *tls.Config {
 	if t.ClientSessionCache == nil {
 		return t

@@ -2,9 +2,9 @@ package reply
 
 import "strings"
 
-// MessagesRule is the part of an ACL rule that lets a user publish on a channel and listen to it.
-// It names all of Redisson's channels for one of them: each lock has its own, and so has each
-// waiter of a fair lock.
+// MessagesRule returns the part of an ACL rule that lets a user publish and subscribe on a channel.
+// For one of Redisson's channels, the rule covers them all, because each lock and each waiter of a
+// fair lock has its own channel.
 func MessagesRule(channel string, sharded bool) string {
 	if strings.HasPrefix(channel, "redisson_") {
 		channel = "redisson_*"

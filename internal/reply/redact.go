@@ -6,15 +6,16 @@ import (
 	"unicode"
 )
 
-// echoPrefix is how many bytes of a password count as an echo. Servers shorten long arguments, such
-// as tokens.
+// echoPrefix is how many leading bytes of a password a reply must contain to count as quoting the
+// password. Servers shorten long arguments, such as tokens.
 const echoPrefix = 10
 
 var (
 	// unknownLogin matches what Redis says before it quotes the arguments of a log-in.
 	unknownLogin = regexp.MustCompile(`(?i)^.*?(auth|hello).*?with args beginning with: `)
-	// noEcho matches the replies of Redis that never quote a password. They can contain one by chance,
-	// such as "password" or the user's name. A cut there would hide the cause and reveal the password.
+	// noEcho matches the replies of Redis that never quote a password. They can contain one by
+	// chance, such as "password" or the user's name. Redacting such a reply would hide the cause and
+	// reveal the password.
 	noEcho = regexp.MustCompile(`^(WRONGPASS invalid username-password pair or user is disabled|AUTH <password> called without|` +
 		`NOPERM .* has no permissions to|DENIED .* in protected mode)`)
 )
@@ -25,8 +26,8 @@ type RedactedError struct{ reply Reply }
 
 func (e *RedactedError) Error() string { return e.reply.Text }
 
-// Redact returns the error of a log-in without the server's echo of the password. The result means
-// the same to [Of]. An error without an echo is returned unchanged.
+// Redact returns the error of a login without the password that the server has quoted. [Of] gives
+// the result the same Kind. An error that quotes no password is returned unchanged.
 func Redact(err error, password string) error {
 	r := Of(err)
 	text := RedactText(r.Text, password)
@@ -37,8 +38,8 @@ func Redact(err error, password string) error {
 	return &RedactedError{r}
 }
 
-// RedactText cuts a server's reply to a log-in off where the echo of the password begins. Where the
-// echo ends is unknown, because servers escape and shorten what they quote.
+// RedactText truncates a server's reply to a login where it begins to quote the password. The end
+// of the quotation is unknown, because servers escape and shorten what they quote.
 func RedactText(text, password string) string {
 	if password == "" || noEcho.MatchString(text) {
 		return text

@@ -15,19 +15,19 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// conditions say what has happened to one call.
+// callSentinels are the errors that describe the outcome of one particular call.
 var conditions = []error{
 	fault.ErrNotAcquired, fault.ErrNotHeld, fault.ErrLost, fault.ErrClosed, fault.ErrUnavailable, fault.ErrRefused,
 	fault.ErrNotReplicated, fault.ErrReentry, fault.ErrWrongType, fault.ErrBadName, fault.ErrPending, fault.ErrNotStarted,
 	fault.ErrUnreleased, fault.ErrBadTicket, fault.ErrTicketSpent, fault.ErrExceedsTotal, fault.ErrWaitExpired,
 }
 
-// EndOf returns the end of a caller's context as an error that is both its Err and its cause. The
-// cause can be the error of another call, as under an errgroup or a lost hold. So it passes on its
-// text and the caller's own errors, but none of the conditions.
+// EndOf returns an error that matches both ctx.Err() and the cause of a caller's context. The cause
+// can be the error of another call, as under an errgroup or a lost hold. So the result keeps the
+// cause's text and matches the caller's own errors, but none of callSentinels.
 //
-// closed says that the call's own client takes no more calls. Then a cause of ErrClosed is true of
-// this call, too.
+// closed says that the call's own client accepts no more calls. A cause of ErrClosed then applies
+// to this call too, and the result matches it.
 func EndOf(ctx context.Context, closed bool) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if cause == nil || errors.Is(cause, err) {
@@ -40,7 +40,8 @@ func EndOf(ctx context.Context, closed bool) error {
 	return err
 }
 
-// foreign is the cause of a context. It has no Unwrap, by which errors.Is would find a condition.
+// foreignCause wraps the cause of a caller's context, which may be the error of another call. It
+// has no Unwrap, so that errors.Is finds none of callSentinels in the cause.
 type foreign struct{ cause error }
 
 func (e *foreign) Error() string { return e.cause.Error() }
@@ -49,7 +50,7 @@ func (e *foreign) Is(target error) bool {
 	return !slices.Contains(conditions, target) && errors.Is(e.cause, target)
 }
 
-// As hides the errors that this package would take for a server's response to the current call.
+// As hides the errors that this package would mistake for a server's response to the current call.
 func (e *foreign) As(target any) bool {
 	switch target.(type) {
 	case **requestError, **unavailable, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,

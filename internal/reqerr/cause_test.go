@@ -17,7 +17,7 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// Under an errgroup, one call's error becomes the cause of its siblings' context.
+// Under an errgroup, one call's error becomes the cause of the other calls' context.
 func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 	t.Parallel()
 	for name, sibling := range map[string]error{

@@ -16,17 +16,18 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// requestError is what the server or the network said to one request. The same request can succeed
-// later after such an error only.
+// requestError wraps the error that the server or the network returned for one request. Only a
+// failed request can be worth a retry.
 type requestError struct{ err error }
 
 func (e *requestError) Error() string { return e.err.Error() }
 func (e *requestError) Unwrap() error { return e.err }
 
-// OfRequest marks an error as that of one request.
+// FailedRequest marks err as the failure of one request to a server.
 func OfRequest(err error) error { return &requestError{err} }
 
-// FromServer says whether a request has failed, in contrast to a call that its caller has ended.
+// IsFailedRequest reports whether err is the failure of a request, as opposed to the end of a call
+// that its caller has cancelled.
 func FromServer(err error) bool {
 	if err == nil {
 		return false
@@ -34,12 +35,12 @@ func FromServer(err error) bool {
 	return errors.As(err, new(*requestError)) || replication.AwaitsReplicas(err)
 }
 
-// ErrNoAnswer is a request without an answer of which nothing else is known.
+// ErrNoAnswer means that a request got no reply in time, for an unknown reason.
 var ErrNoAnswer = conn.ErrNoAnswer
 
-// unavailable is a failed request for a caller. It matches ErrUnavailable and what the server said,
-// but never the end of a context: the request has contexts of its own, and users would take their
-// end for that of theirs.
+// unavailableError is the error that a caller gets for a failed request. It matches ErrUnavailable
+// and the server's reply, but never a context's error. The request has contexts of its own, and
+// users would mistake their end for the end of the caller's context.
 type unavailable struct{ err error }
 
 func (e *unavailable) Error() string {
@@ -54,14 +55,15 @@ func (e *unavailable) Is(target error) bool {
 	return target == fault.ErrUnavailable || target == fault.ErrRefused && refusedForGood(e.err)
 }
 
-// refusedForGood says whether the server will give the same error until somebody changes the
-// program or the server's settings.
+// isPermanentRefusal reports whether the server will return the same error until somebody changes
+// the program or the server's settings.
 func refusedForGood(err error) bool {
 	r := reply.Of(err)
 	return r.Is() && !r.Passing() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
 }
 
-// OfOpening gives an error of Open the sentinels of a refusal, if it is one.
+// DescribeOpenError makes an error of Open match ErrUnavailable and ErrRefused, if the error is a
+// permanent refusal. It returns other errors unchanged.
 func OfOpening(err error) error {
 	if refusedForGood(err) {
 		return fault.Marked(err, &unavailable{err})
@@ -88,15 +90,16 @@ func RequestTimedOut(err error) bool {
 	return errors.As(err, &failed) && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
 }
 
-// ChooseAnotherName is what to do about a name under which something else is stored.
+// ChooseAnotherName is the advice for a name whose key holds other data.
 const ChooseAnotherName = "choose a different name"
 
-// UseSameKind is what to do about a name under which there is a lock of another kind. The same kind
-// comes first, because another name would end the exclusion with that lock's users.
+// UseSameKind is the advice for a name whose key holds a lock of another kind. It suggests the same
+// kind first, because another name would end the exclusion with that lock's users.
 const UseSameKind = "the name is in use by a different kind of lock; use the same kind to share that lock, or, for unrelated work, " +
 	ChooseAnotherName
 
-// Describe gives the error of a request the sentinel that callers test for, and says what to do.
+// Describe turns the error of a request into the error for the caller. It adds the sentinel that
+// callers test for, and advice where there is any.
 func Describe(err error) error {
 	if err == nil {
 		return nil
@@ -120,9 +123,9 @@ func Describe(err error) error {
 	}
 	var request *requestError
 	switch {
-	case errors.Is(err, fault.ErrUnavailable): // it is described already
+	case errors.Is(err, fault.ErrUnavailable): // Describe has seen this error before
 		return err
-	case errors.As(err, new(*pubsub.RefusedError)): // it says what to do
+	case errors.As(err, new(*pubsub.RefusedError)): // this error has its own advice
 		return &unavailable{err}
 	case !errors.As(err, &request):
 		return err
@@ -142,7 +145,7 @@ func Describe(err error) error {
 	}
 }
 
-// NameStringLocks adds advice to the error of a lock's acquisition, if the key may be a lock of
+// AddStringLockAdvice adds advice to the error of a lock's acquisition, if the key may be a lock of
 // another library. Semaphores and latches get no such advice, because their own keys are strings.
 func NameStringLocks(err error) error {
 	if !errors.Is(err, fault.ErrWrongType) {
@@ -159,19 +162,20 @@ func NameStringLocks(err error) error {
 	}
 }
 
-// RanNothing says whether a failed request certainly had no effect. All others are in doubt: a lost
-// answer says nothing, and a script that fails half-way has run its first half.
+// RanNothing reports whether a failed request certainly had no effect. All other failed requests
+// are in doubt: a lost reply proves nothing, and a script that fails half-way has run its first
+// half.
 func RanNothing(err error) bool { return conn.NotSent(err) || reply.Of(err).RanNothing() }
 
-// IsOtherThing says whether the key holds something else than the lock, and so nothing of its
-// owner.
+// KeyHoldsOtherData reports whether err means that the key holds other data or another kind of
+// lock. The owner then holds nothing there.
 func IsOtherThing(err error) bool {
 	kind := reply.Of(err).Kind
 	return kind == reply.WrongType || kind == reply.OtherKind
 }
 
-// Retryable says whether the same request can succeed later. A refusal (wrong type, no permission,
-// wrong password, unknown words) stays, and is returned at once.
+// Retryable reports whether the same request can succeed later. The result is false for a permanent
+// refusal, such as a wrong type, a missing permission, a wrong password or an unknown command.
 func Retryable(err error) bool {
 	if !FromServer(err) || errors.Is(err, rueidis.ErrClosing) {
 		return false
@@ -180,9 +184,9 @@ func Retryable(err error) bool {
 	return !r.Is() || r.Retryable() || conn.LoginMayChange(err)
 }
 
-// ConnectionBroke says whether a request has lost its way to the master: a connection broke that
-// had worked, or the master is being replaced. The next request finds a new one, and needs no pause
-// before.
+// ConnectionBroke reports whether a request failed because an established connection broke, or
+// because the master is being replaced. A retry gets a new connection or master, and so needs no
+// back-off.
 func ConnectionBroke(err error) bool {
 	if replication.AwaitsReplicas(err) {
 		return replication.FailingOver(err)
@@ -190,8 +194,9 @@ func ConnectionBroke(err error) bool {
 	return Retryable(err) && conn.Broke(err)
 }
 
-// EndedBecauseOf adds to the end of a call the outage that kept it from the lock. If the server did
-// not answer until the wait limit, the error is not ErrNotAcquired: the lock may have been free.
+// WithOutage combines end, the reason why a call has stopped, with the outage that kept the call
+// from acquiring the lock. If the server did not answer until the wait limit, the error is not
+// ErrNotAcquired: the lock may have been free.
 func EndedBecauseOf(end, outage error) error {
 	switch {
 	case end == nil || outage == nil:
@@ -205,10 +210,11 @@ func EndedBecauseOf(end, outage error) error {
 	}
 }
 
-// ErrLate says that the answer came when the trust in what it grants was already over.
+// ErrLate means that a grant arrived after its validity had already expired.
 var ErrLate error = &unavailable{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
 
-// Unconfirmed is the error of a release that may not have reached the server, because of err.
+// UnconfirmedRelease returns the error for a release that failed with err, and may not have reached
+// the server.
 func Unconfirmed(err error) error {
 	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", Describe(err))
 }

@@ -23,8 +23,8 @@ func (r *Resource) IsDown(err error) bool {
 	return master == nil || (master.Server.Current() == nil && !master.Server.HeardWithin(r.Session.Timeouts.Command))
 }
 
-// isDelay reports whether err only says that a reply has not come in time. With net.ErrClosed, the
-// client itself has given up the connection.
+// isLateReply reports whether err only says that a reply has not come in time. That includes
+// net.ErrClosed, which means that the client itself has closed the connection.
 func isDelay(err error) bool {
 	return reqerr.RequestTimedOut(err) || errors.Is(err, reqerr.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
 		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrLate) || errors.Is(err, net.ErrClosed)
@@ -38,8 +38,9 @@ func (s *Session) Overloaded(key string) bool {
 	return s.overloads.open[master] != nil
 }
 
-// SeemsPrompt reports whether the client expects to send a request for the resource at once: it
-// knows the master, and calls neither wait for that master's credits nor have lately waited long.
+// ExpectsNoSendDelay reports whether the client expects to send a request for the resource at once:
+// it knows the master, and calls neither wait for that master's credits nor have lately waited
+// long.
 func (r *Resource) SeemsPrompt() bool {
 	s := r.Session
 	if !s.isConnected() {

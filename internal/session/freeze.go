@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// runAwake runs work, and reports whether this process has meanwhile stopped running for so long
-// that requests to a healthy server can time out. Serverless platforms freeze a process between two
-// invocations. The context of work is cancelled at the thaw, and when work has returned.
+// runDetectingFreeze runs work, and reports whether this process has meanwhile stopped running for
+// so long that requests to a healthy server can time out. Serverless platforms freeze a process
+// between two invocations. The context of work is cancelled when the process resumes after a
+// freeze, and when work has returned.
 func (s *Session) runAwake(work func(context.Context)) (frozen bool) {
 	ctx, cancel := context.WithCancel(s.Life)
 	limit := min(s.Config.Timeout, s.Config.ConnectTimeout) / 3

@@ -7,16 +7,18 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// refusedMessagesEvery is the interval between the log lines about refused messages.
+// refusedMessagesEvery is the interval between the log lines about Pub/Sub messages that the server
+// has refused to publish.
 const refusedMessagesEvery = 10 * time.Minute
 
-// withoutMessages is what the log says of a user without channels.
+// effectsWithoutMessages tells the log's reader what happens if the ACL allows the user no Pub/Sub
+// channels.
 const withoutMessages = "so this user's waiters poll, other users' Go waiters wake up seconds late, " +
 	"Java waiters are not notified, and calls cannot wait for a fair lock"
 
 // NoteRefusedMessage records that the server has refused to publish a message about a key, and
-// returns the ACL rule that allows such messages. The log names that rule now and then, because
-// each release would repeat it. NoteRefusedMessage never blocks.
+// returns the ACL rule that allows such messages. It logs that rule only at intervals, because each
+// release would repeat the warning. NoteRefusedMessage never blocks.
 func (s *Session) NoteRefusedMessage(key string) (rule string) {
 	s.Servers.NoteRefusedMessage(key)
 	rule = reply.MessagesRule(config.ChannelPrefix, s.Servers.Sharded(key))

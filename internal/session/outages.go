@@ -20,9 +20,9 @@ import (
 const (
 	// summaryEvery is the interval between the log lines about a continuing outage.
 	summaryEvery = 30 * time.Second
-	// overAfter is how long a server must work without a failure before its outage is logged as over.
-	// The delay merges intermittent failures into one outage. It also gives the client time to find
-	// out which holds were lost, because the log line states their number.
+	// recoveryPeriod is how long a server must work without a failure before its outage is logged as
+	// over. The delay merges intermittent failures into one outage. It also gives the client time to
+	// find out which holds were lost, because the log line states their number.
 	overAfter = 2 * time.Second
 
 	outageGoesOn = "an outage goes on"
@@ -36,7 +36,7 @@ const (
 type Outages struct {
 	session *Session
 	begun   chan struct{} // wakes watchMasters when an outage or an overload begins; capacity one
-	anyOpen atomic.Bool   // true if open is not empty; lets successful requests skip mu
+	anyOpen atomic.Bool   // true if byAddress is not empty; lets successful requests skip mu
 
 	mu   sync.Mutex
 	open map[string]*outage // the current outages by server address; guarded by mu
@@ -90,8 +90,8 @@ func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
 	a.warnUnrenewedLocked(a.requestFailedLocked(key, err), what, failed)
 }
 
-// RecordOverdue is like RecordRenewals, for renewals that keep waiting after their timeout. Their
-// connection delivers other replies, so the master needs no probe.
+// RecordOverdue is like RecordRenewals, for renewals that still await their replies after their
+// timeout. Their connection delivers other replies, so the master needs no probe.
 func (a *Outages) RecordOverdue(key, what string, overdue int, err error) {
 	n := a.session.Servers.Master(key)
 	if overdue == 0 || n == nil {
@@ -192,7 +192,7 @@ func (a *Outages) RecordLoss(key string, cause error) {
 	}
 }
 
-// ifOpen calls updateLocked, with a.mu held, if the master of key has an outage.
+// updateOutage calls updateLocked, with a.mu held, if the master of key has an outage.
 func (a *Outages) ifOpen(key string, updateLocked func(*topology.Node, *outage)) {
 	if !a.anyOpen.Load() {
 		return
@@ -260,7 +260,7 @@ func (a *Outages) review() (remaining bool) {
 	return len(a.open) > 0
 }
 
-// replaced reports whether a different master now serves the keys that the outage affected.
+// masterReplaced reports whether a different master now serves the keys that the outage affected.
 func (a *Outages) replaced(address string, o *outage) bool {
 	servers := a.session.Servers
 	if address == noMaster {

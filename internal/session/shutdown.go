@@ -77,7 +77,8 @@ func (s *Session) masterIsGoneLocked() bool {
 	return len(s.Outages.unreachable(threshold)) > 0
 }
 
-// abandoned returns the error of an incomplete drain, which wraps cause and states the counts.
+// incompleteDrainError returns the error of an incomplete drain, which wraps cause and states the
+// counts.
 func (c Counts) abandoned(cause error) error {
 	count := func(n int, noun string) string {
 		if n != 1 {

@@ -7,13 +7,15 @@ import (
 )
 
 // store identifies the data that a client works on, as far as its settings show. Two spellings of
-// one server's address are two stores, because only a request could tell that they are the same.
+// one server's address count as different stores, because only a request could tell that they are
+// the same.
 type store struct {
 	servers  string
 	database int
 	// A proxy can choose the data by the login, or by the name in the TLS handshake.
 	username, password, tlsName string
-	// client is set if the user's code picks the server or the login, which can't be compared.
+	// client is the client's id if a callback picks the server or the login. Callbacks can't be
+	// compared, so such a client shares its store with no other.
 	client string
 }
 
@@ -35,5 +37,6 @@ type StoredKey struct {
 	key   string
 }
 
-// StoredKey returns where the resource has its data. The resource must have a session.
+// StoredKey returns the store and the key that hold the resource's data. The resource must have a
+// session.
 func (r *Resource) StoredKey() StoredKey { return StoredKey{r.Session.store, r.Key} }
