@@ -32,9 +32,9 @@
 // no master, until the cluster says where it is. Strangers are taken after the same time as above,
 // if they are a majority of the configured servers and no known one names a master.
 //
-// The first layout is the one of the largest group of configured servers that know each other.
-// Until a majority has answered, the client waits for the others, but no longer than Timeout. When
-// two groups are equally large and name different masters, Open fails.
+// The first layout is the one of the largest set of configured servers that know each other. Until
+// a majority has answered, the client waits for the others, but no longer than Timeout. When two
+// sets are equally large and name different masters, Open fails.
 //
 // What this can't see: until the next scan, a request can reach a stranger at the address
 // of a master that has just died. A stranger at the address of the replicated master counts as that

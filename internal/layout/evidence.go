@@ -20,8 +20,8 @@ type View struct {
 
 	Replicas    map[string][]Peer // by the master of a claim
 	FailingOver bool              // the sentinel is replacing the master that it names
-	// Heard says how long ago it has heard from the servers that it does not suspect: nodes and
-	// sentinels by their ids, and the servers below a sentinel by their addresses.
+	// Heard says how long ago it has heard from the servers that it does not flag as failing: nodes
+	// and sentinels by their ids, and the servers below a sentinel by their addresses.
 	Heard map[string]time.Duration
 }
 
@@ -56,7 +56,7 @@ type Scan[T any] struct {
 	Complete     bool // the others have failed, or had their time
 }
 
-// Why no layout is confirmed.
+// These errors say why the replies verify no layout.
 var (
 	ErrUnconfirmed = errors.New("no known server confirms where the masters are")
 	errForeign     = errors.New("no known server confirms where the masters are, and those that respond belong to another deployment")
@@ -64,8 +64,8 @@ var (
 )
 
 // Next decides which layout follows the one in force; nil is none. The rules are in the package
-// comment. An error says why nobody confirms the layout that is returned, or why there can't be a
-// first one.
+// comment. An error says why the replies do not verify the layout that is returned, or why there
+// can't be a first one.
 func (e *Evidence) Next(r Scan[View], forget time.Duration) (*Evidence, error) {
 	if e == nil {
 		first, votes, err := firstLayout(r.Replies)
@@ -127,9 +127,8 @@ func (e *Evidence) AddressOf(c Claim) string {
 	return c.Master // below sentinels
 }
 
-// firstLayout believes the largest group of servers that know each other, and says how many they
-// are. It fails when another group of that size names other masters. Servers that name none have no
-// say.
+// firstLayout believes the largest set of servers that know each other, and says how many they are.
+// It fails when another set of that size names other masters. Servers that name none have no say.
 func firstLayout(views []View) (first *Evidence, votes int, err error) {
 	err = errNoMasters
 	for _, v := range views {
@@ -302,7 +301,7 @@ func (e *Evidence) assign(before *Evidence) {
 	}
 }
 
-// confirmedBy says whether servers name a master that is in force.
+// masterNamedBy says whether servers name a master that is in force.
 func (e *Evidence) confirmedBy(ours []View) bool {
 	return slices.ContainsFunc(e.Claims, func(c Claim) bool {
 		return c.InForce && slices.ContainsFunc(ours, func(v View) bool { return v.Names(c.Master) })

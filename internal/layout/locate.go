@@ -15,7 +15,7 @@ const enoughViews = 3
 
 // ToAsk returns the addresses to ask beside the configured ones, which can be a minority that is
 // out of date. They are those of all known servers. In a cluster some masters will do, if there are
-// several and they confirm the layout.
+// several and their replies verify the layout.
 func (e *Evidence) ToAsk() []string {
 	if e == nil {
 		return nil
@@ -34,8 +34,9 @@ func (e *Evidence) ToAsk() []string {
 }
 
 // Sample returns a few addresses that are enough for the next scan of a cluster: random masters,
-// filled up with seeds in a small cluster. Sample returns nil unless three masters have confirmed
-// the layout in the last scan. The scan then needs all seeds, whose names may lead elsewhere now.
+// filled up with seeds in a small cluster. Sample returns nil unless three masters have claimed
+// their own slots in the last scan. The scan then needs all seeds, whose names may lead elsewhere
+// now.
 func (e *Evidence) Sample(seeds []string) []string {
 	if e == nil || !e.Doubted.IsZero() {
 		return nil

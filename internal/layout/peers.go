@@ -68,8 +68,8 @@ func PeersOf(master string, views []View, before []Peer) []Peer {
 	return mergeAliases(slices.SortedFunc(maps.Values(all), func(a, b Peer) int { return cmp.Compare(a.Announced, b.Announced) }))
 }
 
-// mergeAliases makes one peer of the entries with the same run id. That peer has the first address
-// that is not down.
+// mergeAliases makes one peer of the listed peers with the same run id. That peer has the first
+// address that is not down.
 func mergeAliases(listed []Peer) (peers []Peer) {
 	for _, second := range listed {
 		i := slices.IndexFunc(peers, func(p Peer) bool { return p.RunID != "" && p.RunID == second.RunID })
@@ -88,7 +88,7 @@ func mergeAliases(listed []Peer) (peers []Peer) {
 }
 
 // WithoutAliases returns the list with each peer under its main address. A master that lists both
-// addresses has two replicas there, whatever their run ids, so such entries stay as they are.
+// addresses has two replicas there, whatever their run ids, so such peers stay as they are.
 func (r Replication) WithoutAliases(peers []Peer) Replication {
 	at := func(address string) int {
 		return slices.IndexFunc(r.Replicas, func(listed Replica) bool { return listed.Address == address })

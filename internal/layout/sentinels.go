@@ -6,8 +6,8 @@ const (
 	// votersRemembered is for how long the number of voters outlasts its evidence. A sentinel that
 	// has restarted on the side of a minority knows no others. But an operator can also remove some.
 	votersRemembered = 5 * time.Minute
-	// usualSentinels is how many entries of any table count, dead or alive. So a sentinel never backs
-	// a master alone if two others could replace that master.
+	// usualSentinels is how many sentinels of any table count, dead or alive. So a sentinel never
+	// backs a master alone if two others could replace that master.
 	usualSentinels = 3
 )
 

@@ -17,7 +17,7 @@ import (
 )
 
 // The pause before a believed refusal is probed again is as long as the refusal has lasted, within
-// these limits. The pause grows because each refusal is an entry in ACL LOG, and some plans bill
+// these limits. The pause grows because each refusal is recorded in ACL LOG, and some plans bill
 // each command.
 const (
 	MinPause = time.Second

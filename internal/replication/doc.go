@@ -1,8 +1,8 @@
-// Package replication decides whether a write at a master is confirmed, which means that the client
-// may rely on it. A replica can be promoted while the old master still accepts writes. The client
-// can't see why a replica is missing, because a stopped server, a firewall and a partition look
-// alike. So it checks two other things: that the server is still the master, and that enough
-// replicas have the write.
+// Package replication decides whether a write at a master counts, which means that the client may
+// rely on it. A replica can be promoted while the old master still accepts writes. The client can't
+// see why a replica is missing, because a stopped server, a firewall and a partition look alike. So
+// it checks two other things: that the server is still the master, and that enough replicas have
+// the write.
 //
 // # Terms
 //
@@ -12,7 +12,7 @@
 //   - The replica list has the replicas that the master itself reports in INFO. A tool that
 //     announces no port is no replica, and its acknowledgements do not count ([layout.IsTool]).
 //   - A copy is an acknowledgement from a replica that could be promoted.
-//   - A query is one request to a voter or a peer. A poll is a group of queries to voters. A round
+//   - A query is one request to a voter or a peer. A poll is a set of queries to voters. A round
 //     is a poll together with queries to the peers of one master.
 //   - The cutoff says how recent votes and rounds must be. It moves when a replica goes missing.
 //
@@ -23,13 +23,13 @@
 //	alone ── a replica joins ──► complete ◄── all acknowledge again, in any state
 //	                                │ a replica does not acknowledge
 //	                                ▼
-//	replaced ◄── a server ──── unconfirmed ── half of the voters have ──► backed
+//	replaced ◄── a server ────── unbacked ─── half of the voters have ──► backed
 //	             reports a          ▲         heard from the master since   │
 //	             failover           └──── the votes expire, or another ─────┘
 //	                                      replica goes missing
 //
 // A write passes if the master is alone, complete or backed, and waits while the master is
-// unconfirmed. Half of the voters are enough: an automatic failover needs a majority of voters that
+// unbacked. Half of the voters are enough: an automatic failover needs a majority of voters that
 // reach each other, so at least one voter of that half would know of it.
 //
 // The client also queries the peers, but only to detect a forced promotion. While a peer's last
@@ -85,7 +85,7 @@
 //   - In a cluster, a backup also passes for a replica while the cluster lists no replica of the
 //     master, or if the replicas have other addresses in INFO than in CLUSTER NODES. The same holds
 //     if the replica had left before the client's first lock at that master, until a scan shows
-//     that the master suspects that replica.
+//     that the master flags that replica as failing.
 //   - A cluster's replica that returns at a new address looks like a backup until the next scan.
 //     Beside a real backup, grants then need no copy.
 //   - If a server lists all replicas with the offset 0, a replica that has just connected seems to
@@ -95,7 +95,7 @@
 //   - The client goes on, and asks nobody, while all replicas that it expects acknowledge. It does
 //     not expect a replica that had left earlier, or that no sentinel announces. If such a replica
 //     is promoted, the client goes on until a scan names the new master. A replica that hangs when
-//     a partition begins can keep confirming for the old master afterwards.
+//     a partition begins can keep acknowledging the old master's writes afterwards.
 //   - WAIT returns only a number. So a replica that joined under 5 s earlier can acknowledge in
 //     place of the promoted replica: behind one address, in a cluster, or if no sentinel announces
 //     the newcomer. Behind one address, the client can also miss the promotion of so new a replica.
@@ -108,22 +108,21 @@
 // # Refused commands
 //
 // Both checks need WAIT and INFO. While a refusal of either command is doubted, no batch is sent,
-// and the voters confirm the renewals. Once the refusal is believed, writes pass without the checks
-// ([Master.Unchecked]) until a probe succeeds. Package refusal has the rule. Even then no write
-// passes once a scan has shown the master's successor ([Master.FailIfReplaced]).
+// and the voters decide whether renewals count. Once the refusal is believed, writes pass without
+// the checks ([Master.Unchecked]) until a probe succeeds. Package refusal has the rule. Even then
+// no write passes once a scan has shown the master's successor ([Master.FailIfReplaced]).
 //
 // After a running client has lost the right to a command, the doubt lasts for 10 s from the first
 // refusal that the client meets. The client doubts only once for a whole cluster.
 //
-// # Group commit
+// # Batches
 //
 // Writes that replicas must acknowledge use the server's exclusive connection. Whenever that
 // connection is free, all queued writes are sent as a batch: one pipeline that ends with WAIT.
 //
-// That WAIT also covers earlier writes on other connections. So a renewal is sent first and
-// confirmed afterwards ([Master.Confirm]), and a release need not wait at all
-// ([Master.Guard]). WAIT needs a write on its own connection, so these cases queue a dummy write to
-// an unused key.
+// That WAIT also covers earlier writes on other connections. So a renewal is sent first and judged
+// afterwards ([Master.AwaitRenewalVerdict]), and a release need not wait at all ([Master.Guard]).
+// WAIT needs a write on its own connection, so these cases queue a dummy write to an unused key.
 //
 // Batches never wait for voters. A separate goroutine runs the rounds, while writes need them.
 package replication

@@ -51,7 +51,7 @@ type Poller struct {
 	lastWithdrawal time.Time
 }
 
-// poll is a group of queries that were started together. It is immutable.
+// poll is a set of queries that were started together. It is immutable.
 type poll struct {
 	began time.Time
 	waits []<-chan struct{} // one channel per query, closed when the wait for its reply is over

@@ -166,7 +166,8 @@ func (q *querier) sendOnce(address string) (more bool) {
 }
 
 // waitWhileRunning waits until done is closed, or this process has run for the time left. A process
-// that is paused or throttled can't read a reply, so a step that ends late counts only in part.
+// that is paused or starved of CPU time can't read a reply, so a step that ends late counts only in
+// part.
 func (q *querier) waitWhileRunning(done <-chan struct{}, left time.Duration) {
 	for left > 0 {
 		began := time.Now()

@@ -30,8 +30,8 @@ type roundState struct {
 	pending []<-chan struct{}
 	// recovered is set if all replicas have acknowledged a write since the last round.
 	recovered bool
-	// renewal says how recent votes and rounds must be to confirm the latest renewal that has
-	// stopped waiting for the reply to WAIT.
+	// renewal says how recent votes and rounds must be to accept the latest renewal that has stopped
+	// waiting for the reply to WAIT.
 	renewal evidenceCutoff
 	// cutoffRoundBegan is when the round with the number tracker.cutoff.round began.
 	cutoffRoundBegan time.Time
@@ -76,7 +76,7 @@ func (m *Master) startRoundsLocked() {
 	})
 }
 
-// runRound queries the replicas and polls the voters once. The round can confirm grants only if
+// runRound queries the replicas and polls the voters once. The round can make grants count only if
 // each query has got its reply or used up its wait. Renewals need not wait for that, and wait even
 // less with a short LockWatchdogTimeout. The round always ends after maxRoundTime, because renewals
 // need further rounds, and votes expire.

@@ -70,7 +70,7 @@ func promote(m *Master, w *witness) {
 	m.tracker.cutoff = evidenceCutoff{time.Now(), m.tracker.roundsBegun + 1}
 }
 
-// requireReplaced runs rounds as a grant does, until the master is no longer unconfirmed.
+// requireReplaced runs rounds as a grant does, until the master is no longer unbacked.
 func requireReplaced(t *testing.T, m *Master) {
 	t.Helper()
 	verdict := unconfirmed

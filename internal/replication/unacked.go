@@ -34,7 +34,7 @@ type unackedWrites struct {
 	list        []unackedWrite // ordered by sequence number
 	last        int64          // the sequence number of the latest write
 	timer       *time.Timer    // queues a WAIT for these writes; nil if none is scheduled
-	checkFailed bool           // the last WAIT did not confirm these writes
+	checkFailed bool           // the last WAIT did not show that replicas have these writes
 }
 
 func (u *unackedWrites) stop() {

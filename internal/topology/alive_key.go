@@ -20,7 +20,7 @@ import (
 // those waiters their places.
 
 // aliveProbePause is the time between two probes. Redis counts equal refusals within a minute in
-// one entry of ACL LOG, so the probes of a client add no entries.
+// one item of ACL LOG, so the probes of a client add no items.
 const aliveProbePause = 45 * time.Second
 
 // allowedKeys returns the keys with which to send call.

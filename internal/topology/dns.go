@@ -10,7 +10,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// confirmLookupDelay is the delay before a second DNS lookup confirms that a host name has moved. A
+// secondLookupDelay is the delay before a second DNS lookup verifies that a host name has moved. A
 // single wrong DNS reply must not make the client switch servers.
 const confirmLookupDelay = time.Second
 

@@ -38,7 +38,7 @@ func (t *Topology) newHub(n *Node, sharded bool) *pubsub.Hub {
 	})
 }
 
-// pubSubOutages returns the entries of n.pubSubLostAt for the hubs that are disconnected and still
+// pubSubOutages returns the items of n.pubSubLostAt for the hubs that are disconnected and still
 // have waiters.
 func (n *Node) pubSubOutages() map[bool]time.Time {
 	n.mu.Lock()

@@ -81,7 +81,7 @@ func (t *Topology) pauseBeforeSurvey() time.Duration {
 	case replicates && t.MayFailOver():
 		return surveyPause
 	case !replicates && t.Master("").refusalsOf(replicationQuery).State() == refusal.Believed:
-		return refusal.MaxPause // each refusal is an entry in ACL LOG
+		return refusal.MaxPause // each refusal is recorded in ACL LOG
 	default:
 		return quietSurveyPause
 	}

@@ -26,10 +26,10 @@ type proof int
 const (
 	// commit: the script gives trust or changes a count. It travels with its WAIT (Commit).
 	commit proof = iota + 1
-	// confirm: the script prolongs trust, which counts after Master.Confirm.
+	// verdict: the script prolongs trust, which counts after Master.AwaitRenewalVerdict.
 	confirm
 	// repeat: the script releases, and is repeated at a new master (Master.Guard). If holds remain,
-	// their new lease needs Master.Confirm.
+	// their new lease needs Master.AwaitRenewalVerdict.
 	repeat
 	// none: no caller relies on its effect at the next master.
 	none
