@@ -11,7 +11,7 @@ import (
 // turn, after which the client sees a Java holder again.
 const javaRemembered = 10 * time.Second
 
-// besideJava is the set of locks that AcquireAtomic has recently found held by a Java process. A
+// javaHeldLocks is the set of locks that AcquireAtomic has recently found held by a Java process. A
 // waiting multi-lock takes such locks one after the other instead of in one script.
 //
 // The reason is fairness. The master cannot see Java waiters that poll or that subscribe at a

@@ -36,8 +36,8 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 }
 
 // reportCall completes an event of a call that acquires l, and queues it for the observers. blame
-// says what the call has waited for. Callers on the way of a free lock check Events.Wants first, so
-// that a client without observers does not read the clock.
+// records why the call has waited. Callers on a hot path check Events.Wants first, so that a client
+// without observers does not read the clock.
 func (e *Engine) reportCall(l *Lock, blame wait.Blame, report event.Event) {
 	report.Lock, report.LockKind = l.Name, l.Kind.Name
 	report.Owner.Client = e.session.ID
@@ -72,9 +72,9 @@ func finalError(err error, stopReason func() error) (combined bool, final error)
 	return false, reqerr.Describe(err)
 }
 
-// nameOtherOwner adds the reason for the wait to err, with which the context of the owner o has
-// ended its wait for l. A holder in this client is named as such, because that holder may be the
-// call's own caller, and then no wait could succeed. The result matches nothing new.
+// nameOtherOwner adds to err that another owner had the lock l. err is the context error that has
+// ended the wait of the owner o. The text says if the holder is in this client, because that holder
+// may be the call's own caller, and then no wait could succeed. The result wraps only err.
 func (e *Engine) nameOtherOwner(err error, l *Lock, o *ownerState) error {
 	e.mu.Lock()
 	isLocal := e.hasRivalLocked(l, o)

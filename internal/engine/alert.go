@@ -14,7 +14,7 @@ import (
 // maxSilentShortening is by how much a lease may become shorter without a message to the waiters.
 const maxSilentShortening = time.Second
 
-// needsAlert reports whether the waiters must learn that the end of a lease has moved.
+// needsAlert reports whether a lease has become so much shorter that the waiters must be woken.
 func needsAlert(oldEnd, newEnd clock.Instant) bool { return newEnd.Add(maxSilentShortening) < oldEnd }
 
 // alertWaiters wakes the waiters of the hold's lock, so that they read its TTL again. If that

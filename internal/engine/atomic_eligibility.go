@@ -7,8 +7,9 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// probeAndScriptRoundTrips is the number of round trips that the probe for proxies and the script
-// need together. Up to this many locks can be taken one by one in the same time.
+// probeAndScriptRoundTrips is the number of round trips needed to find out whether the server is a
+// proxy, and then to run the script for several locks. Up to this many locks can be taken one by
+// one in the same time.
 const probeAndScriptRoundTrips = 3
 
 // scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain or
@@ -37,9 +38,9 @@ func (e *Engine) fitOneScript(locks []*Lock) bool {
 }
 
 // mayUseOneScript reports whether one script may take the locks at keys. The answer depends on a
-// probe for proxies. A call with a single attempt waits for that probe for half of its time, and
-// leaves the rest for taking the locks one by one. A waiting call tries free locks in batches,
-// which is quicker than the probe and the script.
+// probe that finds out whether the server is a proxy. A call with a single attempt waits for that
+// probe for up to half of its time, and leaves the rest for taking the locks one by one. A waiting
+// call tries free locks in batches, which is quicker than the probe and the script.
 func (a *atomicAcquisition) mayUseOneScript(keys []string) bool {
 	s := a.engine.session
 	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || a.params.Wait != 0 || len(keys) <= probeAndScriptRoundTrips {

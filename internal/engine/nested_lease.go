@@ -11,19 +11,19 @@ import (
 	"github.com/redlatch/redlatch/internal/reentry"
 )
 
-// This file ends a nested hold with its own fixed lease or WithMaxHold, although the hold around it
-// keeps the lock in Redis. Without that hold, the lease would end too, and let the next caller in.
+// This file ends a nested hold when its own fixed lease or WithMaxHold expires, although the outer
+// hold keeps the lock in Redis. Without an outer hold, Redis would then let the next caller in too.
 
-// ownEndsLocked yields the holds inside the owner's first exclusive hold, each with the time at
-// which its own lease ends it. A hold lasts as long as the holds of its mode that may be inside it.
-// Those are all later holds, except for the reads of its siblings.
+// nestedHoldEndsLocked yields the holds that are nested in the owner's first exclusive hold, each
+// with the time at which it expires. A hold lasts at least as long as the holds of its mode that
+// may be nested in it: all later holds, except the read holds of sibling goroutines.
 func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	outer := slices.IndexFunc(o.holds, (*Hold).isExclusive)
 	if outer < 0 {
 		return
 	}
-	var laterEnds [2]clock.Instant                     // by lease.Mode, of the holds without a reentry.Call
-	innerEnds := make(map[*reentry.Call]clock.Instant) // of the reads inside a call; nil: of all reads
+	var laterEnds [2]clock.Instant                     // by lease.Mode, the latest end without a reentry.Call
+	innerEnds := make(map[*reentry.Call]clock.Instant) // the latest end of reads nested in a call; nil: any
 	for _, hold := range slices.Backward(o.holds[outer+1:]) {
 		end := max(hold.ownEndLocked(), laterEnds[hold.mode()])
 		call := hold.readCallLocked()
@@ -42,9 +42,9 @@ func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	}
 }
 
-// ownEndLocked returns when h would expire if it were its owner's only hold. That is clock.Never if
-// h is renewed without a limit of its own. After such a limit, the last renewal would last for at
-// most one watchdog timeout.
+// ownLeaseEndLocked returns when h would expire if it were its owner's only hold. That is
+// clock.Never if h is renewed and has no WithMaxHold. After a WithMaxHold, the last renewal would
+// last for at most one watchdog timeout.
 func (h *Hold) ownEndLocked() clock.Instant {
 	switch {
 	case h.ownLimit:
@@ -56,7 +56,8 @@ func (h *Hold) ownEndLocked() clock.Instant {
 	}
 }
 
-// readCallLocked returns the call of a read hold that has an entry, and nil for any other hold.
+// readCallLocked returns the re-entering call that took the read hold h. It returns nil for an
+// exclusive hold, and for a hold without a claim.
 func (h *Hold) readCallLocked() *reentry.Call {
 	if h.isExclusive() {
 		return nil
@@ -64,20 +65,21 @@ func (h *Hold) readCallLocked() *reentry.Call {
 	return h.lock.Engine.holders.entries[h].Call()
 }
 
-// isSiblingOfLocked reports whether the read hold h is known not to be inside the earlier read.
+// isSiblingOfLocked reports whether the read holds h and earlier were taken side by side under one
+// outer hold, so that h is certainly not nested in earlier.
 func (h *Hold) isSiblingOfLocked(earlier *Hold) bool {
 	call, earlierCall := h.readCallLocked(), earlier.readCallLocked()
 	return call != nil && earlierCall != nil && !call.DescendsFrom(earlierCall)
 }
 
-// nestedLeaseExpiredLocked reports whether the reply to a nested call has outlasted the call's own
-// lease. The ledger does not show that, because it has the lease of the outer hold.
+// nestedLeaseExpiredLocked reports whether the reply to a nested call arrived after the call's own
+// lease had expired. The ledger does not show that, because it has the outer hold's lease.
 func (a *acquisition) nestedLeaseExpiredLocked(sent, now clock.Instant) bool {
 	return a.params.Lease > 0 && a.ownerState.countLocked(lease.Exclusive) > 0 &&
 		now >= a.engine.validityEnd(sent, max(a.params.Lease, a.params.MinHold))
 }
 
-// endOfLocked returns when the hold expires unless it is renewed.
+// holdEndLocked returns when the hold expires unless it is renewed.
 func (o *ownerState) endOfLocked(hold *Hold) clock.Instant {
 	end := o.ledger.ValidUntil(hold.mode())
 	for nested, own := range o.ownEndsLocked {
@@ -88,8 +90,8 @@ func (o *ownerState) endOfLocked(hold *Hold) clock.Instant {
 	return end
 }
 
-// nextEndLocked returns when the next of the owner's holds expires. If that is the own end of a
-// nested hold, it also returns that hold.
+// nextEndLocked returns when the next of the owner's holds expires. If that hold is nested, and
+// expires before the lock does, nextEndLocked also returns the hold.
 func (o *ownerState) nextEndLocked() (end clock.Instant, nested *Hold) {
 	end = o.validUntilLocked()
 	for hold, own := range o.ownEndsLocked {
@@ -107,7 +109,7 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 		if nested == nil || now < end {
 			return
 		}
-		if nested.isExclusive() { // its release must not start the lease anew
+		if nested.isExclusive() { // the release of the expired hold must not restart the lease
 			o.lease = shortestRest
 			o.leaseChosen = true
 		}
@@ -121,11 +123,12 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 	}
 }
 
-// leaveEntryAfterMarginLocked keeps the siblings of an expired hold out for the drift margin of its
-// lease. The work under that hold then has as long to stop as Redis would give it.
+// leaveClaimAfterMarginLocked ends the claim of an expired nested hold after its lease's margin for
+// clock drift. Other goroutines can't re-enter until then, so the hold's work has as long to stop
+// as Redis would give it.
 func (e *Engine) leaveEntryAfterMarginLocked(hold *Hold) {
-	if entry := e.holders.entries[hold]; entry != nil {
+	if claim := e.holders.entries[hold]; claim != nil {
 		delete(e.holders.entries, hold)
-		time.AfterFunc(hold.Lease-e.cfg.Trust(hold.Lease), entry.Leave)
+		time.AfterFunc(hold.Lease-e.cfg.Trust(hold.Lease), claim.Leave)
 	}
 }

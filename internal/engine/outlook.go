@@ -8,7 +8,7 @@ import (
 )
 
 // This file predicts, without a request, whether an attempt for a lock would succeed. A multi-lock
-// uses the prediction to size its batches. A wrong one costs time, but cannot affect exclusion.
+// uses the prediction to size its batches. A mistake costs time, but cannot affect exclusion.
 
 // contendedFor is how long a lock counts as contended after a multi-lock has waited for it.
 const contendedFor = 2 * time.Second

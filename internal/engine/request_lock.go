@@ -14,32 +14,32 @@ import (
 var errRequestLockBusy = fault.Marked(
 	errors.New("another call by the same owner is still waiting for the server to respond"), reqerr.ErrNoAnswer)
 
-// lockClaim is a call's place in the queue for a request lock. Call awaitRelocking exactly once on
-// each claim.
+// requestLockPlace is a call's place in the queue for a request lock. Call awaitRelocking exactly
+// once on each place.
 //
 // A request lock is an in-process FIFO mutex for one owner and one Redis lock. Unlike the client's
 // mutex, it stays locked during a request, so only one request at a time changes the owner's hold
 // count.
 type lockClaim struct {
 	ownerState *ownerState
-	// granted is closed when the previous call passes the request lock to this claim. It is nil if the
-	// request lock was free and the claim took it immediately.
+	// lockPassed is closed when the previous call passes the request lock to this call. It is nil if
+	// the request lock was free and this call took it immediately.
 	granted chan struct{}
 }
 
-// claimRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
+// queueForRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
 // never blocks.
 func (o *ownerState) claimRequestLockLocked() lockClaim {
-	claim := lockClaim{ownerState: o}
+	place := lockClaim{ownerState: o}
 	if !o.tryRequestLockLocked() {
-		claim.granted = make(chan struct{})
-		o.requestQueue = append(o.requestQueue, claim.granted)
+		place.granted = make(chan struct{})
+		o.requestQueue = append(o.requestQueue, place.granted)
 	}
-	return claim
+	return place
 }
 
-// awaitRelocking waits for the claimed request lock. If it returns true, the caller must call
-// releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the claim is withdrawn.
+// awaitRelocking waits for the request lock. If it returns true, the caller must call
+// releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the call leaves the queue.
 func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	if c.granted == nil {
 		return true
@@ -62,8 +62,8 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	}
 }
 
-// withdrawLocked removes the claim from the queue. If the claim has received the request lock in
-// the meantime, it releases the request lock instead.
+// withdrawLocked removes the call from the queue. If the call has received the request lock in the
+// meantime, withdrawLocked releases the request lock instead.
 func (c lockClaim) withdrawLocked() {
 	o := c.ownerState
 	if i := slices.Index(o.requestQueue, c.granted); i >= 0 {
@@ -83,8 +83,8 @@ func (c lockClaim) withdrawLocked() {
 func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	e := o.lock.Engine
 	for err == nil {
-		claim := o.claimRequestLockLocked()
-		if !claim.awaitRelocking(ctx) {
+		place := o.claimRequestLockLocked()
+		if !place.awaitRelocking(ctx) {
 			return reqerr.OfRequest(errRequestLockBusy)
 		}
 		if !o.inDoubt() {

@@ -15,8 +15,8 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// unresolved records state that Redis may still keep for an owner: a hold count above the owner's
-// live holds, or an entry in the fair queue. The resolver removes that state.
+// unresolvedRequest records state that Redis may still keep for an owner: a hold count above the
+// owner's live holds, or an entry in the fair queue. The resolver removes that state.
 type unresolved struct {
 	lock *Lock
 
@@ -25,17 +25,17 @@ type unresolved struct {
 	// run, and only the clean-up remains.
 	request uint64
 
-	// awaited is true while awaitLateReply waits for the reply to a cancelled call's request. If the
-	// reply arrives, the request can't run again, and needs no tombstone key. That saves memory: a
-	// tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands of requests
-	// a second.
+	// awaitsLateReply is true while awaitLateReply waits for the reply to a cancelled call's request.
+	// If the reply arrives, the request can't run again, and needs no tombstone key. That saves
+	// memory: a tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands
+	// of requests a second.
 	awaited bool
 
-	// keeps is true if the request was a release that leaves the lock taken until MinHold is over.
+	// keepsForMinHold is true for a release that leaves the lock taken until MinHold is over.
 	keeps bool
 
-	// aliveFor is how long other clients treat the owner's entry in the fair queue as a live
-	// waiter. It is 0 if this entry concerns a hold count and not the fair queue.
+	// fairEntryTTL is how long other clients treat the owner's entry in the fair queue as a live
+	// waiter. It is 0 if this request concerns a hold count and not the fair queue.
 	aliveFor time.Duration
 
 	// until is the time by which the state in Redis has expired by itself, provided that the server
@@ -46,7 +46,7 @@ type unresolved struct {
 // unresolvedSet collects the unresolved requests of one owner state, and lets calls wait for the
 // resolver. The owner is "in doubt" for as long as it has such a set.
 type unresolvedSet struct {
-	resolved chan struct{} // closed when the resolver has removed the last entry of list
+	resolved chan struct{} // closed when the resolver has removed the last request from list
 	waiting  atomic.Int32  // counts the calls in awaitResolved
 
 	// The client's mutex guards the fields below.
@@ -105,9 +105,9 @@ func (o *ownerState) returnToLocked() *ticket.Ticket {
 	return nil
 }
 
-// mayChangeLocked reports whether a request with a lost reply can still run and change the owner's
-// lock in Redis. While it can, the reply to a renewal proves nothing. A release that the resolver
-// has yet to send does not count: it will run after any renewal that has been answered by now.
+// lostRequestMayRunLocked reports whether a request with a lost reply can still run and change the
+// owner's lock in Redis. While it can, the reply to a renewal proves nothing. A release that the
+// resolver has yet to send does not count: it will run after any renewal that is answered already.
 func (o *ownerState) mayChangeLocked() bool {
 	set := o.unresolved.Load()
 	return set != nil && slices.ContainsFunc(set.list, func(u unresolved) bool { return u.request != 0 || u.awaited })

@@ -12,8 +12,8 @@ import (
 
 // A release tells Unlock whether Redis still had the lock. A local hand-off sends no release, so
 // Unlock verifies it afterwards: it reads the owner's field while the next holder is already
-// working. Its results match a release's. A loss needs a reply that shows it, so a slow or
-// frozen server only leaves the call unconfirmed.
+// working. Unlock then returns the same results as after a release. A loss needs a reply that shows
+// it, so a slow or frozen server only leaves the call unconfirmed.
 //
 // The read does not take the request lock, which would limit the lock to one holder per round trip.
 // So the requests of later holders, who have the same name in Redis, can overtake the read:
@@ -60,9 +60,10 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 	}
 }
 
-// loseUnlessReleasedRelocking is called when the read has not found the owner. It counts a loss,
-// with why as the cause, unless a later holder has released the lock. It first waits for the
-// outcome of the owner's requests, and returns an error if that outcome does not arrive in time.
+// loseUnlessReleasedRelocking marks the owner's holds as lost, with why as the cause, after
+// verifyHandOff has not found the owner in Redis. It does nothing if a later holder has released
+// the lock. It first waits for the outcome of the owner's requests, and returns an error if that
+// outcome does not arrive in time.
 func (u *unlockCall) loseUnlessReleasedRelocking(why error) error {
 	o := u.ownerState
 	if err := o.takeRequestLockRelocking(&u.requests); err != nil {
