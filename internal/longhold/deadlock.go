@@ -20,7 +20,7 @@ type round struct {
 // goroutine. The call should repeat NoteWait when the returned channel is closed.
 //
 // Only a call whose own code holds a lock can be part of a deadlock, so only such a call makes l a
-// suspect. Any other call, such as a queued worker or a standby leader, gets a nil channel.
+// stuckCandidate. Any other call, such as a queued worker or a standby leader, gets a nil channel.
 func (r *Recorder) NoteWait(ctx context.Context, l Contended, waited time.Duration) (again <-chan struct{}) {
 	latest := r.latest.Load()
 	if waited < stuckAfter {
@@ -31,12 +31,12 @@ func (r *Recorder) NoteWait(ctx context.Context, l Contended, waited time.Durati
 	if !hasLiveHold(ctx) && !slices.ContainsFunc(latest.oldSites, stack.RunsUnder) {
 		return nil
 	}
-	s, w, key := suspectsOf(l)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if sus := w.addLocked(s, l, key); sus != nil {
-		sus.last = s.Now()
-		sus.nestedWait = nestedWait{stack.Code(), sus.last.Add(2 * recordInterval)}
+	s, d, key := suspectsOf(l)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if candidate := d.addLocked(s, l, key); candidate != nil {
+		candidate.last = s.Now()
+		candidate.nestedWait = nestedWait{stack.Code(), candidate.last.Add(2 * recordInterval)}
 	}
 	return latest.over
 }

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// entry is what a key has. An entry in the store is changed in place; a replica gets a copy.
+// keyData is the value and the expiry of one key. The store changes it in place, so a replica gets
+// a copy.
 type entry struct {
 	value   any   // string, *hash, *list or *sortedSet
 	expires int64 // milliseconds since the epoch; 0: never

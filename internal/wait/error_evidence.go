@@ -24,13 +24,13 @@ var errNoReply = reqerr.OfRequest(reqerr.ErrNoAnswer)
 // evidence records what the waiters of a queue last learned about their lock. The zero value means
 // that they know nothing yet. The client's mutex guards it.
 type evidence struct {
-	// last is fault.ErrNotAcquired if another owner has the lock, the error of the latest request
+	// latestErr is fault.ErrNotAcquired if another owner has the lock, the error of the latest request
 	// if that request failed, or nil if nothing is known.
 	last error
 	// takenAt is when another owner was last seen to have the lock.
 	takenAt clock.Instant
-	// unanswered is true if a retry was cut short since then. The lock may have become free, so the
-	// other owner no longer counts for calls that began after takenAt.
+	// retryUnanswered is true if a call's time has run out during a retry since takenAt. The lock may
+	// have become free, so the other owner no longer counts for calls that began after takenAt.
 	unanswered bool
 	// changed is closed by the next call of set. It is nil while no waiter waits for evidence.
 	changed chan struct{}
@@ -52,7 +52,7 @@ func (e *evidence) setTaken(now clock.Instant) {
 	e.set(fault.ErrNotAcquired)
 }
 
-// taken reports whether the evidence shows that another owner has the lock.
+// lockIsTaken reports whether the evidence shows that another owner has the lock.
 func (e *evidence) taken() bool { return errors.Is(e.last, fault.ErrNotAcquired) }
 
 // concernsOneOwner reports whether err is an error reply that applies only to the calling owner: a
@@ -80,8 +80,8 @@ func (w *Waiter[C]) replyIsSlowLocked() bool {
 	return w.retrying && w.session.Now().Sub(w.attemptBegan) >= SlowReply
 }
 
-// lacksReplyLocked reports whether a reply is slow, for this waiter or for the scout that asks for
-// this waiter.
+// lacksReplyLocked reports whether a reply is slow, for this waiter or for the scout that sends
+// attempts on its behalf.
 func (w *Waiter[C]) lacksReplyLocked() bool {
 	return w.replyIsSlowLocked() || w.scoutIsUnansweredLocked() || w.queue.valueIsUnanswered(w.session.Now())
 }
@@ -122,7 +122,7 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	if serverFailed && !timeIsOver {
 		w.queues.valueFailedLocked(q)
 		w.alarmFollowersLocked()
-		w.leaveReadersLocked() // until its next refusal, so that no reader waits for its back-off
+		w.leaveReadersLocked() // No reader must wait for w's back-off. w joins again at its next refusal.
 	}
 	w.retrying = false
 	return cutShort
@@ -138,7 +138,7 @@ func (w *Waiter[C]) recordFailureLocked(err error, cutShort bool) {
 	q.evidence.set(err)
 }
 
-// recordRefusalLocked records that Redis has refused the attempt that was sent at that time.
+// recordRefusalLocked records that Redis has refused an attempt. sent is when the attempt was sent.
 func (w *Waiter[C]) recordRefusalLocked(sent clock.Instant) {
 	now := w.session.Now()
 	w.roundTrip = now.Sub(sent)

@@ -27,6 +27,7 @@ type orphans struct {
 	last uint64
 }
 
+// orphan is one orphaned grant. See AddOrphanLocked for its fields.
 type orphan struct {
 	number       uint64
 	gone         <-chan struct{} // closed when the grant is gone
@@ -34,13 +35,13 @@ type orphan struct {
 }
 
 // AddOrphanLocked registers an orphaned grant on the Redis key name. When the grant is resolved,
-// the caller must call RemoveOrphanLocked and then close gone. preferLocked is called when a call
-// wants that key, and lets the grant's release pass a backlog of other releases.
-func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}, preferLocked func()) {
+// the caller must call RemoveOrphanLocked and then close gone. speedUpReleaseLocked is called when
+// a call wants that key, and lets the grant's release pass a backlog of other releases.
+func (qs *Queues[C]) AddOrphanLocked(name string, gone <-chan struct{}, speedUpReleaseLocked func()) {
 	all := &qs.orphans
 	if !slices.ContainsFunc(all.byName[name], func(o orphan) bool { return o.gone == gone }) {
 		all.last++
-		all.byName[name] = append(all.byName[name], orphan{all.last, gone, preferLocked})
+		all.byName[name] = append(all.byName[name], orphan{all.last, gone, speedUpReleaseLocked})
 	}
 }
 

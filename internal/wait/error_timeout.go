@@ -68,8 +68,8 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 		return true, err
 	}
 	if w.behindOrphan() && w.roundTrip > time.Until(w.deadline)+session.CancelGrace {
-		// The attempt would be cut off. Its orphan would void the refusals of the next calls, which
-		// would then leave orphans in turn.
+		// The attempt would be cancelled before its reply, and might leave another orphaned grant. The
+		// next calls could then not trust their refusals, and would leave orphaned grants in turn.
 		return true, errOrphan
 	}
 	o := w.Call.Attempt()
@@ -99,8 +99,9 @@ func (w *Waiter[C]) awaitEvidence(pending <-chan struct{}) {
 	}
 }
 
-// recordObstacle runs when Wait returns an error. The evidence must be read now, because the waiter
-// has left its queue by the time that the call's error is complete.
+// recordObstacle records for EndedBehindOwner whether another owner was blocking the call when Wait
+// failed. It must read the evidence now, because the waiter leaves its queue before the call's
+// error is complete.
 func (w *Waiter[C]) recordObstacle() {
 	pending, outage := w.readEvidence()
 	w.endedBehindOwner = w.metOwner && pending == nil && outage == nil

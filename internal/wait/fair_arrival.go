@@ -8,23 +8,24 @@ import (
 )
 
 // Each waiter of a fair lock has its own wait queue in the client, and its first attempt fixes its
-// place in the fair queue in Redis. When too many requests are in flight, attempts are throttled:
-// they wait for a credit, and could then be sent out of order. So once a first attempt is
-// throttled, the lock's new waiters take their credits in order of arrival. None waits for the
-// reply to another, or a lock with several calls in each round trip would never catch up.
+// place in the fair queue in Redis. When too many requests are in flight, attempts wait for a
+// credit, and could then be sent out of order. So once a first attempt has to wait, the lock's new
+// waiters take their credits in order of arrival. No waiter waits for the reply to another, or a
+// lock with several calls in each round trip would never catch up.
 
-// arrivals lists, for each fair lock, the throttled waiters that have no place in Redis yet, in
-// order of arrival. The client's mutex guards it.
+// arrivals lists, for each fair lock, the waiters that wait for a credit for their first attempt,
+// in order of arrival. The client's mutex guards it.
 type arrivals map[Key]*list.List
 
-// arrival is an element of such a list.
+// arrival is a waiter in a list of arrivals: the time at which it joined, and how to wake it.
 type arrival struct {
 	at         clock.Instant
 	wakeLocked func()
 }
 
-// headStart is the time in which a waiter with a credit puts its request on the connection. The
-// next waiter allows for that only if it came two head starts later, so that the list catches up.
+// headStart is the time that a waiter with a credit needs to write its request to the connection.
+// The next waiter is delayed by that time only if it arrived at least twice that time later.
+// Otherwise the delays could add up, and the list would never get shorter.
 const headStart = time.Millisecond
 
 // needsFairPlace reports whether the waiter's next attempt fixes its place in a fair queue.
@@ -76,7 +77,8 @@ func (w *Waiter[C]) leaveArrivalsLocked() {
 	w.arrival = nil
 }
 
-// leaveArrivalsToSendLocked is leaveArrivalsLocked for a waiter that has taken its credit.
+// leaveArrivalsToSendLocked removes a waiter that has taken its credit from the lock's arrivals. It
+// may delay the removal by headStart, so that the next waiter's request does not overtake this one.
 func (w *Waiter[C]) leaveArrivalsToSendLocked() {
 	own := w.arrival
 	if own == nil || own.Next() == nil || own.Next().Value.(arrival).at.Sub(own.Value.(arrival).at) < 2*headStart {
@@ -91,6 +93,7 @@ func (w *Waiter[C]) leaveArrivalsToSendLocked() {
 	})
 }
 
+// remove takes element out of the lock's list, and wakes the waiter that becomes the first.
 func (all arrivals) remove(lock Key, element *list.Element) {
 	wasFirst := all[lock].Front() == element
 	all[lock].Remove(element)

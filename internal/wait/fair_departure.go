@@ -8,17 +8,19 @@ import (
 )
 
 // DeparturePause is the least time between two requests with which a client's waiters leave one
-// fair queue. Each such request walks the whole queue, so the waiters of that time leave together.
+// fair queue. Each such request walks the whole queue, so the waiters that give up during the pause
+// leave with one request.
 const DeparturePause = 20 * time.Millisecond
 
-// CouldUseGrant reports whether a call for which Wait has returned err has only stopped waiting for
-// another owner, and could still do its work: its wait limit has expired, or it was shed.
+// CouldUseGrant reports whether a call could still do its work after Wait has returned err. That is
+// so if its wait limit has expired or it was shed, and the caller's context is still live.
 func (w *Waiter[C]) CouldUseGrant(err error) bool {
 	return (errors.Is(err, errShed) || errors.Is(err, fault.ErrNotAcquired)) && w.CallerErr() == nil
 }
 
-// Signals returns the channels that would interrupt the sleep of a waiter that is still queued:
-// that of its messages, and that of the client's other calls. Either may be nil.
+// WakeChannels returns the channels that would interrupt the sleep of a waiter that is still
+// queued. message signals a message from Redis, and awake a wake-up by another call. Either may be
+// nil.
 func (w *Waiter[C]) Signals() (message, awake <-chan struct{}) {
 	if sub := w.subscription(); sub != nil {
 		message = sub.Wake()

@@ -11,14 +11,14 @@ import (
 // more, unless its latest refusal is recent. This is the deadline poll. It only makes up for a lost
 // message, and gives the waiter no right to overtake; for that, see mode_waitlist_overtake.go.
 
-// staleAfter is the age from which a refusal is worth checking with a deadline poll. It is also the
-// minimum time between two deadline polls for one lock, so that many calls that time out together
-// send few requests.
+// staleRefusalAge is the age from which a refusal is worth checking with a deadline poll. It is
+// also the minimum time between two deadline polls for one lock, so that many calls that time out
+// together send few requests.
 const staleAfter = 500 * time.Millisecond
 
 // planDeadlinePoll starts the timer of the deadline poll. It runs when the first waiter is about to
-// sleep until a message. If the poll would follow the refusal within staleAfter, it is not worth a
-// request, and planDeadlinePoll stops the timer instead.
+// sleep until a message. If the poll would follow the refusal within staleRefusalAge, it is not
+// worth a request, and planDeadlinePoll stops the timer instead.
 func (w *Waiter[C]) planDeadlinePoll() {
 	if w.deadline.IsZero() {
 		return
@@ -39,7 +39,7 @@ func (w *Waiter[C]) cancelDeadlinePoll() {
 }
 
 // wakeForDeadlinePoll runs on the timer's goroutine, and wakes the waiter. It does nothing if it
-// has woken another waiter of the same lock within staleAfter.
+// has woken another waiter of the same lock within staleRefusalAge.
 func (w *Waiter[C]) wakeForDeadlinePoll() {
 	mu := &w.session.Mu
 	qs := w.queues

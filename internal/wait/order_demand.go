@@ -12,13 +12,14 @@ import (
 // holds usually take. order_shed.go acts on that.
 
 const (
-	// manyLost is how many lost calls in a row show an overload. It is high enough to ignore the few
-	// calls that fail behind a single long hold, after which the queue recovers by itself.
+	// manyFailedCalls is how many failed calls in a row show an overload. It is high enough to ignore
+	// the few calls that fail behind a single long hold, after which the queue recovers by itself.
 	manyLost = 8
-	// maxExcess is the value of episode.excess at which shedding begins.
+	// maxOverloadScore is the overloadScore at which shedding begins.
 	maxExcess = 2 * manyLost
-	// idleLasts is how long a lock's demand is remembered after its last waiter, and maxIdle for how
-	// many locks. A client of a large fleet often has no waiter, however long the queue is.
+	// idleDemandTTL is how long a lock's demand is kept after its last waiter, and maxIdleDemands
+	// bounds the number of such demands. One client among many often has no waiter, even at a hot
+	// lock.
 	idleLasts = 10 * time.Second
 	maxIdle   = 1024
 	// logPeriod is the period within which the log warns at most once about each overloaded lock.
@@ -27,8 +28,8 @@ const (
 	maxLogged = 100
 )
 
-// demands tracks the load on each lock for which calls wait that can give up. The client's mutex
-// guards it.
+// lockDemands tracks the load on each lock whose waiters can time out or be cancelled. The client's
+// mutex guards it.
 type demands struct {
 	session     *session.Session
 	byLock      map[Key]*demand // for calls with a deadline or a wait limit
@@ -36,36 +37,39 @@ type demands struct {
 	idle        list.List       // the demands without waiters, the oldest first
 	logged      map[string]bool // the Redis keys that a warning has named since loggedSince
 	loggedSince clock.Instant   // the start of the current logPeriod
-	// putBackLocked is Queues.putBackAfterHangUpLocked, for a Section, which knows no type of Call.
+	// putBackLocked is Queues.putBackAfterHangUpLocked. A Section can't call that method directly,
+	// because Section has no type parameter.
 	putBackLocked func(queue Key, leaver clock.Instant)
 }
 
-// demand tracks the load on one lock.
+// lockDemand tracks the load on one lock.
 type demand struct {
 	lock      Key
 	waiters   int           // the number of calls of join without a leave
 	idle      *list.Element // in demands.idle; nil while there are waiters
 	idleSince clock.Instant
-	holdTime  time.Duration // the estimate of the usual hold
-	lostEver  uint64        // counts like episode.lost, but is never reset
+	holdTime  time.Duration // the estimated length of a usual hold
+	lostEver  uint64        // counts like failedCalls, but is never reset
 	episode
 	turnover
 	stall stall
 }
 
-// episode describes a period in which calls fail at a lock. The zero value means that none do.
+// overloadEpisode describes a period in which calls fail at a lock. The zero value means that none
+// do.
 type episode struct {
-	// excess measures the overload. It rises by two for each call that gets no hold or is cut off,
-	// and falls by one for each hold that finishes. So it falls towards 0 while the lock serves
+	// overloadScore measures the overload. It rises by two for each call that gets no hold or is cut
+	// off, and falls by one for each hold that finishes. So it falls towards 0 while the lock serves
 	// more than two thirds of its calls.
 	excess int
 	lost   int  // the number of waiters that were shed or gave up since the latest hold
-	sheds  bool // excess has reached maxExcess
+	sheds  bool // overloadScore has reached maxOverloadScore
 	cutOff bool // the end of a context has cut off a hold, so waiters need time for their work
 }
 
-// join counts a further waiter of a lock. budget is the time that the waiter has, or 0 if the
-// waiter only watches the lock.
+// join adds a waiter to a lock's demand, and returns that demand. budget is the time until the
+// waiter's deadline, from which the first estimate of the hold time is derived. It is 0 if the
+// caller only needs the demand's turnover or stall.
 func (all *demands) join(lock Key, budget time.Duration) *demand {
 	all.forgetIdle()
 	d := all.byLock[lock]
@@ -77,13 +81,14 @@ func (all *demands) join(lock Key, budget time.Duration) *demand {
 		d.idle = nil
 	}
 	if d.holdTime == 0 {
-		// The first hold is no first estimate: it may hang, or be cut off after a moment.
+		// Don't start from the first hold's length: that hold may hang, or be cut off after a moment.
 		d.holdTime = budget / 32
 	}
 	d.waiters++
 	return d
 }
 
+// leave undoes join. A demand without waiters becomes idle, and is kept for a while.
 func (all *demands) leave(d *demand) {
 	d.waiters--
 	if d.waiters == 0 {
@@ -93,6 +98,7 @@ func (all *demands) leave(d *demand) {
 	}
 }
 
+// forgetIdle deletes the idle demands that are too old, or exceed maxIdleDemands.
 func (all *demands) forgetIdle() {
 	for all.idle.Len() > 0 {
 		oldest := all.idle.Front().Value.(*demand)
@@ -104,7 +110,7 @@ func (all *demands) forgetIdle() {
 	}
 }
 
-// countLostCall raises excess for a call that did not get its work done.
+// countFailedCall raises overloadScore for a call that did not get its work done.
 func (e *episode) countLostCall() {
 	e.excess = min(e.excess+2, maxExcess)
 	if e.excess == maxExcess {
@@ -112,8 +118,8 @@ func (e *episode) countLostCall() {
 	}
 }
 
-// countHold takes the length of a hold as one sample of at most twice the estimate, so that holds
-// that hang cannot outweigh the usual ones.
+// countHold updates the estimated hold time with a hold's length. The length counts as at most
+// twice the estimate, so that holds that hang cannot outweigh the usual holds.
 func (d *demand) countHold(length time.Duration, cutOff bool) {
 	if cutOff { // The work needs more than length, so the hold can't show that less is enough.
 		length = max(length, d.holdTime)
@@ -122,7 +128,7 @@ func (d *demand) countHold(length time.Duration, cutOff bool) {
 	d.countEnd(cutOff)
 }
 
-// countEnd records whether a hold was cut off, or has finished its work.
+// countHoldEnd records whether a hold was cut off, or has finished its work.
 func (e *episode) countEnd(cutOff bool) {
 	e.lost = 0
 	switch {
@@ -148,14 +154,16 @@ func (d *demand) timeForWork() time.Duration {
 	return 2*d.holdTime - d.holdTime*time.Duration(min(d.lost, 32))/64
 }
 
-// countLossLocked records a call that has run out of time at a lock that changes hands.
+// countTimeoutLocked records a call that has timed out at a lock that changes owners, and logs the
+// lock if it is hot.
 func (all *demands) countLossLocked(d *demand) {
 	if hot := d.countLoss(all.session.Now()); hot {
 		all.logLocked(d.lock.Name, "calls to it are timing out")
 	}
 }
 
-// logLocked names a hot lock, within the bounds logPeriod and maxLogged.
+// logLocked logs a warning that the lock with this key is overloaded, within the bounds logPeriod
+// and maxLogged. effect completes the message.
 func (all *demands) logLocked(key, effect string, attrs ...any) {
 	if now := all.session.Now(); all.logged == nil || now.Sub(all.loggedSince) >= logPeriod {
 		all.logged = make(map[string]bool)

@@ -2,19 +2,20 @@ package wait
 
 import "github.com/redlatch/redlatch/internal/clock"
 
-// hangUpWarning decides when the log names a lock whose callers hang up. A shutdown or an errgroup
-// cancels many calls at once, which is no overload. So the warning needs hang-ups during many holds
-// in a row, and only calls count that arrived when hang-ups were already wasting the lock.
+// hangUpWarning decides when to log a lock whose callers hang up. A shutdown or an errgroup cancels
+// many calls at once, which is not an overload. So the warning needs hang-ups during many holds in
+// a row. A call's hang-up counts only if hang-ups were already wasting holds when the call arrived.
 type hangUpWarning struct {
-	holds     int           // how many holds have counted
+	holds     int           // the number of holds during which a hang-up has counted
 	countedAt clock.Instant // the end of the latest of those holds
-	sawHangUp bool          // a call that counts has hung up since then
+	sawHangUp bool          // a hang-up has counted since countedAt
 }
 
 func (w *hangUpWarning) noteHangUp(s *Section) { w.sawHangUp = w.sawHangUp || s.metHangUps }
 
-// warnOfHangUpsLocked runs at the end of a hold, so that the log blames neither a stuck lock nor an
-// outage: no holds end there. Holds that overlap, as at a semaphore, count as one.
+// warnOfHangUpsLocked logs the warning if it is due. It runs at the end of a hold, so a stuck lock
+// or an outage, in which no holds end, can't cause the warning. Holds that overlap, as at a
+// semaphore, count as one.
 func (s *Section) warnOfHangUpsLocked(c *crowd) {
 	w := &c.warning
 	switch {

@@ -8,18 +8,18 @@ import "time"
 // next go to the back of the queue. docs/contributing/turns.md has the rules and their price.
 
 const (
-	// shortestMiss is the least time that an attempt must have taken to count as a miss. Near Redis,
-	// one of the next waiters has enough time for its attempt anyway.
+	// shortestMiss is the least time that an attempt must have taken to count as a miss. With a faster
+	// server, one of the next waiters has enough time for its attempt anyway.
 	shortestMiss = 25 * time.Millisecond
 	// missWindow is the time within which a second miss changes the order.
 	missWindow = time.Second
-	// maxSpare is the most time that a waiter must have left to keep its place after a miss.
+	// maxSpareTime caps the time that a waiter must have left to keep its place after a miss.
 	maxSpare = time.Second
 )
 
-// recordMiss runs when the call's time has run out during an attempt, which has then failed: its
-// reply has not come, or its grant came too late for the caller. For a first waiter, that is a
-// miss, unless the reply was quick.
+// recordMiss runs after an attempt that failed because the call's time ran out: the reply has not
+// come, or the grant came too late for the caller. For a first waiter, that is a miss, unless the
+// attempt was shorter than shortestMiss.
 //
 // A single miss changes no order, because any caller can leave at a bad moment. After a second miss
 // within missWindow, the nearest waiter with time to spare comes next, if there is such a waiter.
@@ -42,7 +42,8 @@ func (w *Waiter[C]) recordMiss() {
 	q.putBack(func(next *Waiter[C]) bool { return next.leavesSoonAfter(w, spare) })
 }
 
-// leavesSoonAfter reports whether w will probably leave within soon after leaver, which leaves now.
+// leavesSoonAfter reports whether w will probably leave its queue within the time soon. leaver is
+// the waiter that is leaving now.
 func (w *Waiter[C]) leavesSoonAfter(leaver *Waiter[C], soon time.Duration) bool {
 	wasCancelled := leaver.deadline.IsZero() || time.Until(leaver.deadline) > 0
 	return w.timesOutWithin(soon) || (wasCancelled && w.reachesAgeOf(leaver.began, soon))

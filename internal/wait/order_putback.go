@@ -40,8 +40,8 @@ func (w *Waiter[C]) timesOutWithin(d time.Duration) bool {
 	return !w.deadline.IsZero() && time.Until(w.deadline) < d
 }
 
-// reachesAgeOf reports whether w will be as old as a leaving call is now, within soon. leaver is
-// the start of that call.
+// reachesAgeOf reports whether, within the time soon, w will have waited for as long as a call that
+// is leaving now. leaver is the start of that call.
 //
 // A cancellation can't be foreseen. So if the call was cancelled, a younger waiter is expected to
 // be cancelled at the same age. An older waiter has already outlasted that age, and counts as

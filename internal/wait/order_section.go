@@ -11,21 +11,21 @@ import (
 // context has cut off the work. Shedding (order_shed.go) and hang-ups (order_hangup.go) act on that
 // evidence.
 //
-// A Section keeps what it needs of that context, because the caller may reuse the context once the
-// hold is lost, and unlock afterwards.
+// A Section copies that context's Done channel and deadline, because the caller may reuse the
+// context once the hold is lost, and unlock afterwards.
 type Section struct {
 	demands  *demands
 	lock     Key
-	queue    Key             // differs from lock if the lock has several queues
-	done     <-chan struct{} // of the caller's context
-	deadline time.Time       // of the caller's context; zero if it has none
+	queue    Key             // the call's wait queue; differs from lock if the lock has several
+	done     <-chan struct{} // the Done channel of the caller's context
+	deadline time.Time       // the deadline of the caller's context; zero if it has none
 	timing   *timing         // nil without a deadline
 	began    clock.Instant   // the start of the call
 	granted  clock.Instant   // the start of the hold
 
-	call    *userCall // a multi-lock's for its members; otherwise &ownCall
+	call    *userCall // the multi-lock's userCall if the call is for a member; otherwise &ownCall
 	ownCall userCall
-	watch   *time.Timer // of ownCall's afterLock, or nil
+	watch   *time.Timer // runs ownCall's promptCancelCheck; nil if there is none
 
 	// The client's mutex guards the fields below.
 
@@ -36,7 +36,7 @@ type Section struct {
 
 // joinDemand counts the call among the waiters of its lock, the first time that the call is
 // blocked. It skips calls whose context can't end, and calls that do not report the end of their
-// hold (Params.Holds).
+// hold (Params.ReportsHold).
 func (w *Waiter[C]) joinDemand() {
 	if w.metOwner {
 		return
@@ -64,7 +64,7 @@ func (w *Waiter[C]) joinDemand() {
 	}
 }
 
-// leaveDemand undoes joinDemand and watchLock.
+// leaveDemand undoes joinDemand and recordBlockedAttempt.
 func (w *Waiter[C]) leaveDemand() {
 	if w.section == nil && w.watched == nil {
 		return

@@ -16,7 +16,7 @@ import (
 // errShed makes Wait return for a call that was shed. Users never see it: AwaitEnd replaces it.
 var errShed = errors.New("not enough time is left to finish the work")
 
-// timing is the part of a Section that measures a call against its deadline.
+// deadlineTiming is the part of a Section that measures a call against its deadline.
 type timing struct {
 	budget  time.Duration // the time from the start of the wait to the deadline
 	granted time.Time     // when the call got its hold; zero until then
@@ -27,7 +27,7 @@ type timing struct {
 	timer  *time.Timer // runs the next checkTimeLeft
 	late   bool        // the call has spent most of its time waiting for a hot lock
 
-	lostBefore uint64 // demand.lostEver at the start of the wait
+	lostBefore uint64 // the demand's failedCallsEver at the start of the wait
 }
 
 // beginTimingLocked counts a call with a deadline in the load of its lock.
@@ -40,7 +40,8 @@ func (s *Section) beginTimingLocked(checkTimeLeft func()) {
 	s.timing = t
 }
 
-// mayShed is false with ShedNever. Holds are measured then too, to report those that are cut off.
+// mayShed reports whether the configuration allows shedding. Holds are measured even if it does
+// not, to report those that are cut off.
 func (all *demands) mayShed() bool { return all.session.Config.LoadShedding != config.ShedNever }
 
 // checkTimeLeft sheds the waiter if it has too little time left to finish its work, and otherwise
@@ -84,13 +85,13 @@ func (s *Section) leaveDemandLocked() {
 	t.timer.Stop()
 	switch {
 	case t.granted.IsZero():
-		if time.Until(s.deadline) <= t.budget/2 { // a caller that leaves early tells nothing
+		if time.Until(s.deadline) <= t.budget/2 { // a call that gives up early is no sign of an overload
 			t.demand.lost++
 			t.demand.lostEver++
 			t.demand.countLostCall()
 		}
 	case s.deadline.Sub(t.granted) > t.budget/2 && t.demand.lostEver == t.lostBefore:
-		// A short wait shows that the queue is gone, unless other waiters were lost meanwhile: the
+		// A short wait shows that the queue is gone, unless other waiters have failed meanwhile: the
 		// shedding itself shortens the waits, and any wait is short for a call with a distant deadline.
 		t.demand.episode = episode{}
 	}
@@ -114,8 +115,8 @@ func (w *Waiter[C]) AwaitEnd(err error) error {
 	}
 }
 
-// recordLengthLocked records the length of a hold that has ended at that time, and returns the
-// result of End.
+// recordLengthLocked records the length of a hold that has ended at the time end. It reports
+// whether a hot lock has left the work too little time before its deadline.
 func (s *Section) recordLengthLocked(end time.Time) (tooLate bool) {
 	d := s.demands.byLock[s.lock]
 	if d == nil {
