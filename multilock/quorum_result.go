@@ -8,8 +8,7 @@ import (
 	"github.com/redlatch/redlatch/internal/conn"
 )
 
-// failureKind classifies the failure of a member or of a round. It decides whether another round is
-// worth trying.
+// failureKind classifies the failure of a round. It decides whether another round is worth trying.
 type failureKind int
 
 const (
@@ -24,36 +23,24 @@ func mayBeFree(i int) memberResult {
 	return memberResult{err: atMember(i, redlatch.ErrNotAcquired), unknown: true}
 }
 
-// failureKind classifies a result that has no hold.
-func (r memberResult) failureKind() failureKind {
-	switch {
-	case errors.Is(r.err, redlatch.ErrNotAcquired):
-		return failureContended
-	case r.timedOut:
-		return failureTimedOut
-	default:
-		return failurePermanent
-	}
-}
-
 func (r memberResult) isHeld() bool      { return r.hold != nil }
 func (r memberResult) isMissing() bool   { return r.hold == nil }
 func (r memberResult) isAbandoned() bool { return r.isMissing() && r.abandoned }
 
 // isContended reports whether the member is missing although its server has not failed: another
 // owner holds it, or this call has released it or stopped waiting for it.
-func (r memberResult) isContended() bool { return r.isMissing() && r.failureKind() == failureContended }
+func (r memberResult) isContended() bool {
+	return r.isMissing() && errors.Is(r.err, redlatch.ErrNotAcquired)
+}
 
 // isBusy reports whether the member's server has replied that another owner holds it.
 func (r memberResult) isBusy() bool { return r.isContended() && !r.unknown }
 
 // isBroken reports whether the member failed for a reason other than another owner.
-func (r memberResult) isBroken() bool { return r.isMissing() && r.failureKind() != failureContended }
+func (r memberResult) isBroken() bool { return r.isMissing() && !r.isContended() }
 
 // isBrokenPermanently reports whether the member failed although its client had time to retry.
-func (r memberResult) isBrokenPermanently() bool {
-	return r.isMissing() && r.failureKind() == failurePermanent
-}
+func (r memberResult) isBrokenPermanently() bool { return r.isBroken() && !r.timedOut }
 
 // isDown reports whether the member is broken. A server that has just restarted, and grants nothing
 // until config.Config.RestartDelay has passed, does not count: a waiting call should sit out that
