@@ -8,7 +8,7 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// LimitOf returns the wait limit to report with err, the error of an acquisition with these
+// WaitLimitOf returns the wait limit to report with err, the error of an acquisition with these
 // parameters. It returns 0 unless err is fault.ErrNotAcquired and the call had a wait limit. It
 // also returns 0 for a member of a multi-lock, whose wait limit is only a part of the caller's.
 func (p Params) LimitOf(err error) time.Duration {
@@ -18,9 +18,10 @@ func (p Params) LimitOf(err error) time.Duration {
 	return max(p.Wait, 0)
 }
 
-// NameLimit adds the wait limit to the text of err, if that limit has expired before the server
-// granted or refused the lock. Otherwise the text would blame the server for a limit that is too
-// short. LimitOf can't report this case, because programs take its result for a busy lock.
+// MentionWaitLimit adds the wait limit to the text of err, if that limit has expired before the
+// server granted or refused the lock. Otherwise the text would blame the server for a limit that is
+// too short. WaitLimitOf can't report this case, because programs take its result to mean that the
+// lock was busy.
 func (p Params) NameLimit(err error) error {
 	if p.Member || p.Wait <= 0 || p.LimitOf(err) > 0 || !errors.Is(err, fault.ErrWaitExpired) {
 		return err

@@ -1,8 +1,8 @@
-// Package clock measures the time since a beginning, as the servers do.
+// Package clock provides a monotonic clock that keeps running while the machine is suspended.
 //
-// On Linux and macOS, Go's monotonic clock stands still while the whole machine is suspended. Redis
-// goes on and ends the locks of that machine. With Go's clock alone, a client that wakes up would
-// trust them for the rest of their leases.
+// On Linux and macOS, Go's monotonic clock stops while the whole machine is suspended. Redis keeps
+// running, and expires the locks of that machine. With Go's clock alone, a client that wakes up
+// would still rely on those locks for the rest of their leases.
 package clock
 
 import (
@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Clock is safe for concurrent use.
+// Clock measures the time since New, including suspensions. It is safe for concurrent use.
 type Clock struct {
 	began   time.Time
 	running func() time.Duration // a clock of the system that also runs while the machine is suspended
-	start   time.Duration        // what running said at the beginning
+	start   time.Duration        // the reading of running when the Clock was created
 
-	ahead     atomic.Int64 // nanoseconds that the wall clock was ahead of Go's clock when last compared
-	suspended atomic.Int64 // nanoseconds for which the machine was suspended; they never become fewer
+	ahead     atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
+	suspended atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
 }
 
 // New returns a clock that begins now.
@@ -29,26 +29,28 @@ func newClock(running func() time.Duration) *Clock {
 	return c
 }
 
-// Now returns the current instant. To ask the system for its other clock would take longer than
-// all the rest. So it is asked only when the wall clock has made a jump, which it also does when
-// the machine wakes up.
+// Now returns the current instant. Reading the system's clock (running) would cost more than the
+// rest of Now. So Now reads that clock only after the wall clock has jumped against Go's monotonic
+// clock, which also happens when the machine wakes up.
 func (c *Clock) Now() Instant {
 	now := time.Now()
 	awake := now.Sub(c.began)
 	ahead := now.UnixNano() - int64(awake)
 	if jump := time.Duration(ahead - c.ahead.Load()); jump.Abs() > tolerance {
 		c.compare()
-		c.ahead.Store(ahead) // not before: until then the others must compare, too
+		c.ahead.Store(ahead) // store last, so that concurrent calls measure the suspension too
 	}
 	return Instant(awake) + Instant(c.suspended.Load())
 }
 
-// tolerance is within the margin that every lease has (config.Config.Trust). The two readings of
-// one time.Now can differ by less.
+// jumpTolerance is the largest difference between two clocks that Clock ignores. It is within the
+// drift margin of every lease (config.Config.Trust), and above the usual difference between the
+// wall and monotonic readings of one time.Now.
 const tolerance = time.Millisecond
 
-// compare finds out for how long the machine was suspended. If the process is stopped between the
-// two readings, that seems longer, and a later suspension would not count: then it reads again.
+// measureSuspension finds out how long the machine was suspended, by comparing the system's clock
+// with Go's. It repeats the readings if the process was paused between them, because the result
+// would be too large, and would hide a later suspension.
 func (c *Clock) compare() {
 	for {
 		awake := time.Since(c.began)
@@ -60,8 +62,8 @@ func (c *Clock) compare() {
 	}
 }
 
-// Suspended sets for how long the machine was suspended since the beginning. The clock never goes
-// back, so a shorter time than before changes nothing.
+// SetSuspended records the total time for which the machine was suspended since New. The clock
+// never goes back, so a shorter time than before changes nothing.
 func (c *Clock) Suspended(total time.Duration) {
 	for {
 		known := c.suspended.Load()

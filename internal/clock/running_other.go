@@ -4,6 +4,6 @@ package clock
 
 import "time"
 
-// running says nothing. So only Go's own clock counts here, whether or not that stands still while
-// the machine is suspended.
+// running always returns 0 on this system. So only Go's own clock counts here, whether or not it
+// stops while the machine is suspended.
 func running() time.Duration { return 0 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// running reads the system clock that keeps running while the machine is suspended.
 func running() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(alwaysRunning, &t); err != nil {

@@ -1,18 +1,18 @@
 package ownership
 
-// marks is how many different ends the thread ids of resumed holds have.
+// resumeSuffixes is the number of values of the low bits that ResumedThread copies from a ticket.
 const marks = 1 << 10
 
-// ResumedThread is NewThread for the hold that takes over from a ticket. It ends in the same bits
-// as the ticket's thread id, so that whoever watches the lock can tell a Resume from a release and
-// an acquisition.
+// ResumedThread returns a new thread id for the hold that resumes a ticket. The id has the same low
+// bits as the ticket's thread id, so that a tool which watches the lock can tell a Resume from a
+// release and a new acquisition.
 func ResumedThread(ticket int64) int64 {
-	last := freshThreads.Add(marks) // this call has all ids up to it, and one of them fits
+	last := freshThreads.Add(marks) // reserve one id for each value of the low bits
 	return firstFreshThread + (last-(last-ticket)&(marks-1))%freshCount
 }
 
-// Resumes says whether a thread id can have come from that of a ticket by ResumedThread. Of other
-// fresh ones, one in 1024 passes.
+// IsResumedFrom reports whether ResumedThread can have made thread from the ticket's thread id. It
+// also returns true for one in 1024 unrelated generated ids.
 func Resumes(thread, ticket int64) bool {
 	return IsTicket(ticket) && IsFresh(thread) && (thread-ticket)&(marks-1) == 0
 }

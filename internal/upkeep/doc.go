@@ -1,10 +1,11 @@
 // Package upkeep has the background work that the holds of locks and of permits share: it renews
-// them, reports on them, and paces their clean-ups. The packages above keep the holds and the
-// queues, build the scripts and interpret the replies. Locked functions need the session's mutex.
+// them, reports their events, and limits the rate of their background releases. Packages engine and
+// semaphore keep the holds and the queues, build the scripts and interpret the replies. Locked
+// functions need the session's mutex.
 //
 //	watchdog.go  [Watchdog] wakes when a renewal is due, or a validity ends.
 //	renew.go     [Renewals] sends renewals in pipelines, and waits for the replicas.
-//	confirm.go   [Confirmer] asks for the holds that no renewal covers.
+//	confirm.go   [Confirmer] asks whether Redis still has the holds that are not being renewed.
 //	overdue.go   A renewal that still waits after its timeout is reported as failed.
 //	hold.go      [HoldReport] builds the events of a hold.
 //	pace.go      [Pace] limits the clean-ups in flight after a slow failure.

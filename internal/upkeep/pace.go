@@ -7,45 +7,48 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// After a slow failure, so many clean-ups go out together. With a larger smallestPace, or with
-// faster growth, a fleet does not recover from a peak behind a proxy.
+// smallestPace is how many clean-ups may be in flight after a slow failure, and smallestDrainPace
+// is the same for a client that is shutting down. With a larger smallestPace, or with faster
+// growth, many clients behind one proxy do not recover from a load peak.
 const (
 	smallestPace      = 4
 	smallestDrainPace = 64
 )
 
-// burstPace is the size after Pace.RestartLocked.
+// burstPace is the most clean-ups that may be in flight right after Pace.RestartLocked.
 const burstPace = 32
 
-// Each clean-up that succeeds adds one of these steps to the size. So a full round doubles the
-// size, adds a quarter, or adds a sixteenth.
+// Each clean-up that succeeds adds one of these steps to the limit, Pace.size. So a round that uses
+// the whole limit doubles it, adds a quarter, or adds a sixteenth.
 const (
 	fullStep  = 1.0
 	smallStep = 1.0 / 4
 	tinyStep  = 1.0 / 16
 )
 
-// Pace limits how many clean-ups a client has in flight at one master. Clean-ups need no credit,
-// and are repeated when they time out, so those of a fleet could keep an overload alive by
-// themselves. After a slow failure they therefore start small, and grow with their success.
+// Pace limits how many clean-ups a client has in flight at one master. A clean-up is a background
+// request that releases or resolves what a failed call has left in Redis. The limit on acquisitions
+// does not cover clean-ups, and they are repeated when they time out, so those of many clients
+// could keep a server overloaded by themselves. After a slow failure the limit therefore starts
+// small, and grows with each success.
 //
 // The client's mutex guards a Pace.
 type Pace struct {
 	session *session.Session
-	size    float64
-	most    int
+	size    float64 // the current limit
+	most    int     // the limit until a slow failure, and its upper bound
 }
 
-// NewPace returns a Pace that allows most clean-ups at a time, until a slow failure.
-func NewPace(s *session.Session, most int) Pace {
-	return Pace{session: s, size: float64(most), most: most}
+// NewPace returns a Pace that allows maxSize clean-ups at a time, until a slow failure.
+func NewPace(s *session.Session, maxSize int) Pace {
+	return Pace{session: s, size: float64(maxSize), most: maxSize}
 }
 
 // SizeLocked returns how many clean-ups may be in flight.
 //
-// Close is not paced, because it has only one timeout for all releases. A drain's time is limited
-// too, but its rounds must still fit into a timeout: a pipeline fails as a whole, so a slow server
-// would run the same scripts in each round.
+// Close gets the full limit, because it has only one timeout for all releases. Drain has limited
+// time too, but its rounds must still fit into a timeout: a pipeline fails as a whole, so a slow
+// server would run the same scripts in each round.
 func (p *Pace) SizeLocked() int {
 	switch p.session.StateLocked() {
 	case session.Closed:
@@ -57,8 +60,9 @@ func (p *Pace) SizeLocked() int {
 	}
 }
 
-// RestartLocked lowers the size for a burst of clean-ups that has no other pace. A full round could
-// take so long that the client gives up its connections, and so causes the same burst again.
+// RestartLocked lowers the limit to burstPace, before a burst of clean-ups that nothing else slows
+// down. A full round could take so long that the client closes its connections as dead, and so
+// causes the same burst again.
 func (p *Pace) RestartLocked() { p.size = min(p.size, burstPace) }
 
 // ReducedLocked reports whether fewer clean-ups than usual may be in flight.
@@ -72,7 +76,7 @@ type CleanUps struct {
 }
 
 // Add counts the result of one clean-up. A clean-up that was never sent has added no load, so it
-// does not count as failed. Otherwise each outage would end with the smallest pace.
+// does not count as failed. Otherwise the limit would be smallestPace after each outage.
 func (c *CleanUps) Add(err error) {
 	switch {
 	case err == nil:
@@ -82,18 +86,18 @@ func (c *CleanUps) Add(err error) {
 	}
 }
 
-// RecordLocked adapts the size. A slow failure makes the size smallest, and successes make it grow.
-// A quick failure is no sign of an overload, and changes nothing.
+// RecordLocked adapts the limit to the results c. A slow failure lowers it to smallestPace, and
+// successes raise it. A quick failure is no sign of an overload, and changes nothing.
 func (p *Pace) RecordLocked(c CleanUps) {
 	slowFailure := p.session.Config.Timeout / 3
 	if c.Failed > 0 && c.Took > slowFailure {
 		p.size = smallestPace
 		return
 	}
-	if c.InFlight <= int(p.size)/2 { // so few prove nothing about a larger size
+	if c.InFlight <= int(p.size)/2 { // half of the limit was unused, so a higher limit is untested
 		return
 	}
-	if p.session.StateLocked() == session.Draining { // its time is limited, so slow successes count fully
+	if p.session.StateLocked() == session.Draining { // Drain has little time, so slow successes count fully
 		p.size = float64(p.SizeLocked() + c.Succeeded)
 	} else {
 		p.size += float64(c.Succeeded) * p.step(c.Took)
@@ -101,8 +105,8 @@ func (p *Pace) RecordLocked(c CleanUps) {
 	p.size = min(p.size, float64(p.most))
 }
 
-// step returns how much a success adds to the size. A slow success must not shrink the size, or a
-// distant client would stay small for good.
+// growthStep returns how much one success adds to the limit. A slow success must not lower the
+// limit, or a client with a slow network would keep a small limit forever.
 func (p *Pace) step(took time.Duration) float64 {
 	timeout := p.session.Config.Timeout
 	quickSuccess := timeout / 6

@@ -10,7 +10,7 @@ var siblingRules = []struct {
 }{
 	{rule: rule{
 		"siblings: a re-entry waits for another goroutine's", "internal/reentry/queue.go",
-		"if writer != nil && !e.mayPass", "if !OUT && writer != nil && !e.mayPass",
+		"if writer != nil && !c.mayPass", "if !OUT && writer != nil && !c.mayPass",
 	}, guard: "TestSiblingsLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a goroutine never waits for itself", "internal/reentry/call.go",
@@ -34,11 +34,11 @@ var siblingRules = []struct {
 	}, guard: "TestSiblingsReadsAndWritesExcludeEachOther"},
 	{rule: rule{
 		"siblings: a reader yields to a writer", "internal/reentry/queue.go",
-		"if e.yields &&", "if !OUT && e.yields &&",
+		"if c.yields &&", "if !OUT && c.yields &&",
 	}, guard: "TestOverlappingReadsDoNotStarveASiblingsWrite"},
 	{rule: rule{
 		"siblings: a reader yields only for a while", "internal/reentry/wait.go",
-		"e.stopYielding()", "if !OUT {\ne.stopYielding()\n}",
+		"c.stopYielding()", "if !OUT {\nc.stopYielding()\n}",
 	}, guard: "TestReaderGetsPastAWaitingSibling"},
 	{rule: rule{
 		"siblings: a transaction has one queue", "internal/reentry/wait.go",
@@ -46,7 +46,7 @@ var siblingRules = []struct {
 	}, guard: "TestRunAndJoinInOneTransactionLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a refused call leaves its transaction's queue", "internal/reentry/wait.go",
-		"inUnit.Leave()", "if !OUT {\ninUnit.Leave()\n}",
+		"unitClaim.Leave()", "if !OUT {\nunitClaim.Leave()\n}",
 	}, guard: "TestRefusedRunDoesNotBlockItsTransaction"},
 	{rule: rule{
 		"siblings: a named owner does not wait", "internal/engine/acquire_siblings.go",
