@@ -33,6 +33,7 @@ func TestWindowWidensOnASlowerRouteAfterASpike(t *testing.T) {
 	for name, e := range map[string]episode{
 		"IdleServer":         {after: []time.Duration{60 * ms}},
 		"BesideOtherScripts": {after: []time.Duration{60 * ms}, neighbour: true},
+		"AbandonedCalls":     {after: []time.Duration{110 * ms}}, // their replies are noticed late
 		"WithReplica":        {after: []time.Duration{25 * ms}, replica: true},
 		"UnevenRoute":        {after: []time.Duration{100 * ms, 70 * ms, 100 * ms, 35 * ms}},
 	} {
