@@ -52,4 +52,4 @@ func (l *withDefaults) ExtendTicket(ctx context.Context, ticket string, lease ti
 	return TicketsOf(l.Locker).ExtendTicket(ctx, ticket, lease)
 }
 
-func (l *withDefaults) Ticket(ticket string) Locker { return ticketOf(l, ticket) }
+func (l *withDefaults) Ticket(ticket string) Locker { return newTicketLocker(l, ticket) }

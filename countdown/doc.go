@@ -18,8 +18,8 @@
 // a delete alone, a waiter proceeds at its next poll, within config.Config.FallbackPoll.
 // [Latch.Delete] wakes all waiters.
 //
-// Each CountDown is applied exactly once, even if its reply is lost or no replica confirms it. If
-// the ACL rejects a change, nothing is modified. If there are replicas, a call returns once they
+// Each CountDown is applied exactly once, even if its reply is lost or no replica acknowledges it.
+// If the ACL rejects a change, nothing is modified. If there are replicas, a call returns once they
 // have received the change, just as when acquiring a lock.
 //
 // All errors have the type *redlatch.Error. In addition to the errors listed for each method, they

@@ -60,7 +60,7 @@ func (c *conn) ping(ctx context.Context, subscribed string) (refusal, err error)
 	if reply.Of(err).Kind == reply.Forbidden {
 		err = c.client.Do(ctx, c.subscribe(subscribed)).Error()
 	}
-	if err == nil || reply.Of(err).Is() {
+	if err == nil || reply.Of(err).IsReply() {
 		return err, nil
 	}
 	return nil, because(ctx, err)

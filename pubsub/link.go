@@ -319,7 +319,7 @@ func (l *link) unsubscribeBatch(c *conn) error {
 // refused on the next connection, too, and the server itself drops the channels of a moved slot.
 func needsNewConnection(refusal error) bool {
 	r := reply.Of(refusal)
-	return r.Is() && !r.CommandRefused() && r.Kind != reply.Moved
+	return r.IsReply() && !r.CommandRefused() && r.Kind != reply.Moved
 }
 
 // send sends the command for each channel of the batch and applies the replies. It logs the

@@ -31,8 +31,8 @@
 // can match ctx.Err(), redlatch.ErrUnavailable, ErrNotReplicated, ErrClosed, ErrWrongType or
 // ErrBadName. A call returns at most 0.1 s after its ctx is done.
 //
-// Each call is applied at most once, even if its reply is lost or no replica confirms it. If the
-// ACL rejects a change, nothing is modified. After an error:
+// Each call is applied at most once, even if its reply is lost or no replica acknowledges it. If
+// the ACL rejects a change, nothing is modified. After an error:
 //
 //   - A call to acquire permits has acquired none. The client returns any that the server granted.
 //     For a [Semaphore], it must reach the server within 5 minutes to do so, and logs a message if

@@ -64,7 +64,7 @@ func TestPermitsAreRenewedAfterAPauseHasEndedAnEarlierHold(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, _ := expirable(r, 2)
 		earlier := r.Take(own)
-		ref.SessionOf(r.Client).Clock.Suspended(time.Minute)
+		ref.SessionOf(r.Client).Clock.SetSuspended(time.Minute)
 		r.IsLost(earlier, redlatch.ErrLost)
 		later := r.Take(own)
 		time.Sleep(2 * config.DefaultLockWatchdogTimeout)

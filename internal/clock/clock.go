@@ -12,20 +12,20 @@ import (
 
 // Clock measures the time since New, including suspensions. It is safe for concurrent use.
 type Clock struct {
-	began   time.Time
-	running func() time.Duration // a clock of the system that also runs while the machine is suspended
-	start   time.Duration        // the reading of running when the Clock was created
+	began          time.Time
+	running        func() time.Duration // a clock of the system that also runs while the machine is suspended
+	runningAtStart time.Duration        // the reading of running when the Clock was created
 
-	ahead     atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
-	suspended atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
+	wallOffset atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
+	suspended  atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
 }
 
 // New returns a clock that begins now.
 func New() *Clock { return newClock(running) }
 
 func newClock(running func() time.Duration) *Clock {
-	c := &Clock{running: running, start: running(), began: time.Now()}
-	c.ahead.Store(c.began.UnixNano())
+	c := &Clock{running: running, runningAtStart: running(), began: time.Now()}
+	c.wallOffset.Store(c.began.UnixNano())
 	return c
 }
 
@@ -36,9 +36,9 @@ func (c *Clock) Now() Instant {
 	now := time.Now()
 	awake := now.Sub(c.began)
 	ahead := now.UnixNano() - int64(awake)
-	if jump := time.Duration(ahead - c.ahead.Load()); jump.Abs() > tolerance {
-		c.compare()
-		c.ahead.Store(ahead) // store last, so that concurrent calls measure the suspension too
+	if jump := time.Duration(ahead - c.wallOffset.Load()); jump.Abs() > jumpTolerance {
+		c.measureSuspension()
+		c.wallOffset.Store(ahead) // store last, so that concurrent calls measure the suspension too
 	}
 	return Instant(awake) + Instant(c.suspended.Load())
 }
@@ -46,17 +46,17 @@ func (c *Clock) Now() Instant {
 // jumpTolerance is the largest difference between two clocks that Clock ignores. It is within the
 // drift margin of every lease (config.Config.Trust), and above the usual difference between the
 // wall and monotonic readings of one time.Now.
-const tolerance = time.Millisecond
+const jumpTolerance = time.Millisecond
 
 // measureSuspension finds out how long the machine was suspended, by comparing the system's clock
 // with Go's. It repeats the readings if the process was paused between them, because the result
 // would be too large, and would hide a later suspension.
-func (c *Clock) compare() {
+func (c *Clock) measureSuspension() {
 	for {
 		awake := time.Since(c.began)
-		total := c.running() - c.start - awake
-		if time.Since(c.began)-awake < tolerance {
-			c.Suspended(total)
+		total := c.running() - c.runningAtStart - awake
+		if time.Since(c.began)-awake < jumpTolerance {
+			c.SetSuspended(total)
 			return
 		}
 	}
@@ -64,10 +64,10 @@ func (c *Clock) compare() {
 
 // SetSuspended records the total time for which the machine was suspended since New. The clock
 // never goes back, so a shorter time than before changes nothing.
-func (c *Clock) Suspended(total time.Duration) {
+func (c *Clock) SetSuspended(total time.Duration) {
 	for {
 		known := c.suspended.Load()
-		if int64(total) <= known+int64(tolerance) || c.suspended.CompareAndSwap(known, int64(total)) {
+		if int64(total) <= known+int64(jumpTolerance) || c.suspended.CompareAndSwap(known, int64(total)) {
 			return
 		}
 	}

@@ -14,14 +14,14 @@ import (
 func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	timeout, broke := (*health).noteTimeout, func(h *health) { h.noteSiblingBroke(time.Now()) }
+	timeout, broke := (*health).noteTimeout, func(h *health) { h.noteOtherConnBroke(time.Now()) }
 	for name, c := range map[string]struct {
 		events []func(*health)
 		left   time.Duration
 		proven bool
 	}{
 		"Healthy":        {nil, 900 * ms, true},
-		"RepliedSince":   {[]func(*health){func(h *health) { h.noteSiblingBroke(time.Now().Add(-time.Second)) }}, 900 * ms, true},
+		"RepliedSince":   {[]func(*health){func(h *health) { h.noteOtherConnBroke(time.Now().Add(-time.Second)) }}, 900 * ms, true},
 		"Suspect":        {[]func(*health){broke}, 900 * ms, false},
 		"Stalled":        {[]func(*health){timeout, timeout}, 700 * ms, true},
 		"StalledSuspect": {[]func(*health){timeout, broke}, 700 * ms, false},
@@ -37,7 +37,7 @@ func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 				event(&h)
 			}
 			require.Equal(t, c.left, h.untilSilent(time.Second), name)
-			require.Equal(t, c.proven, h.provenWithin(time.Second), name)
+			require.Equal(t, c.proven, h.repliedWithin(time.Second), name)
 			h.noteReply()
 			h.noteTimeout()
 			require.Equal(t, healthy, h.state, name)

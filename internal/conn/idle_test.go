@@ -16,8 +16,8 @@ func afterAFreeze(t *testing.T, server *redistest.Server) (*Server, *Conn) {
 	n := serverAt(t, server.Addr(), config.Config{Timeout: time.Minute})
 	conn, err := n.Conn(t.Context())
 	require.NoError(t, err)
-	require.False(t, conn.suspect())
-	conn.wire.suspectAfter = -time.Hour // the pings go on here
+	require.False(t, conn.mayBeBroken())
+	conn.wire.maxReplyGap = -time.Hour // the pings go on here
 	return n, conn
 }
 

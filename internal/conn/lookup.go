@@ -22,7 +22,7 @@ func (e *lookupError) Unwrap() error { return e.err }
 // UnansweredDialStep returns an error that names the step of a dial that got no reply and so caused
 // err: a DNS lookup, or a TLS handshake. For any other cause it returns nil. The result does not
 // wrap a context's error.
-func SilentStep(err error) error {
+func UnansweredDialStep(err error) error {
 	if lookup, ok := errors.AsType[*lookupError](err); ok {
 		return &lookupError{host: lookup.host}
 	}

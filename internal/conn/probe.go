@@ -26,17 +26,17 @@ func (s *Server) Connections() int64 { return s.connections.Load() }
 // An overloaded server still sends replies when its connection already counts as silent.
 func (s *Server) HeardWithin(d time.Duration) bool {
 	heard := func(c *Conn) bool {
-		return c != nil && c.wire.health.provenWithin(d)
+		return c != nil && c.wire.health.repliedWithin(d)
 	}
-	s.requests.mu.Lock()
-	defer s.requests.mu.Unlock()
-	return heard(s.requests.current) || slices.ContainsFunc(s.requests.retired, heard)
+	s.shared.mu.Lock()
+	defer s.shared.mu.Unlock()
+	return heard(s.shared.current) || slices.ContainsFunc(s.shared.retired, heard)
 }
 
 // noteConnected counts a new shared connection, and requests a probe if this is a reconnect or the
 // connection has already ended. It ignores the other kinds of connection.
 func (c *connector) noteConnected(conn *Conn) {
-	if c.leader != nil {
+	if c.sharedConnector != nil {
 		return
 	}
 	s := c.server
@@ -54,7 +54,7 @@ type probeKey struct{}
 // reply, even an error reply. loading says that the server still loads its data. A failed probe
 // starts no pause between attempts to connect, because requests would fail during that pause even
 // if the server were back.
-func (s *Server) Reach(ctx context.Context) (loading bool, err error) {
+func (s *Server) Probe(ctx context.Context) (loading bool, err error) {
 	ctx = context.WithValue(AsUrgent(ctx), probeKey{}, true)
 	for range 2 { // retry once, because a connection can break while the server is healthy
 		var c *Conn
@@ -63,7 +63,7 @@ func (s *Server) Reach(ctx context.Context) (loading bool, err error) {
 			result := c.Do(ctx, c.B().Ping().Build())
 			loading, err = reply.Of(result.Error()).Kind == reply.Loading, result.NonRedisError()
 		}
-		if !Broke(err) {
+		if !IsBrokenConn(err) {
 			break
 		}
 	}

@@ -5,17 +5,17 @@ import "time"
 // stopwatch times the first replies of a pipeline, which excludes a WAIT at the pipeline's end.
 // rueidis returns all replies together, so the time must be taken where the bytes are read.
 type stopwatch struct {
-	started time.Time
-	missing int           // how many more replies stop the stopwatch
-	took    time.Duration // 0 until the stopwatch has stopped
+	started     time.Time
+	repliesLeft int           // how many more replies stop the stopwatch
+	took        time.Duration // 0 until the stopwatch has stopped
 }
 
 func (s *stopwatch) countReply() {
-	if s.missing == 0 {
+	if s.repliesLeft == 0 {
 		return
 	}
-	s.missing--
-	if s.missing == 0 {
+	s.repliesLeft--
+	if s.repliesLeft == 0 {
 		s.took = max(time.Since(s.started), 1)
 	}
 }
@@ -26,7 +26,7 @@ func (c *Conn) StartStopwatch(n int) {
 	p := &c.wire.protocol
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stopwatch = stopwatch{started: time.Now(), missing: n}
+	p.stopwatch = stopwatch{started: time.Now(), repliesLeft: n}
 }
 
 // Stopwatch returns the time from StartStopwatch to the last timed reply, or 0 if that is unknown.

@@ -16,11 +16,11 @@ func (q *retryQueue) len() int { return len(q.fresh) + q.failed.Len() }
 
 func (q *retryQueue) add(r *BackgroundRetry) { q.fresh = append(q.fresh, r) }
 
-func (q *retryQueue) addFailed(r *BackgroundRetry) { r.failedEntry = q.failed.PushBack(r) }
+func (q *retryQueue) addFailed(r *BackgroundRetry) { r.failedElement = q.failed.PushBack(r) }
 
 func (q *retryQueue) removeFailed(r *BackgroundRetry) {
-	q.failed.Remove(r.failedEntry)
-	r.failedEntry = nil
+	q.failed.Remove(r.failedElement)
+	r.failedElement = nil
 }
 
 // take removes the first fresh retry, or else the first failed retry. The queue must not be empty.

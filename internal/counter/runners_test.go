@@ -88,7 +88,7 @@ func orderAfter(t *testing.T, of *retries, steps string) string {
 
 func TestRunnersFollowThePace(t *testing.T) {
 	t.Parallel()
-	unsent := reqerr.OfRequest(&conn.NotSentError{Err: conn.ErrSilent})
+	unsent := reqerr.FailedRequest(&conn.NotSentError{Err: conn.ErrSilent})
 	for _, c := range []struct {
 		name          string
 		err           error

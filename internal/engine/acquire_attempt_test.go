@@ -28,7 +28,7 @@ func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *te
 			defer time.AfterFunc(result, a.ownerState.releaseSlot).Stop()
 			err := a.Attempt().Err
 			require.Error(t, err)
-			require.Equal(t, outage, reqerr.FromServer(err))
+			require.Equal(t, outage, reqerr.IsFailedRequest(err))
 			require.Equal(t, outage, a.ownerState.requestLocked)
 		})
 	}

@@ -19,12 +19,12 @@ const javaRemembered = 10 * time.Second
 // multi-lock's requests, and a single script would leave no gaps.
 //
 // The client's mutex guards the set.
-type besideJava struct {
+type javaHeldLocks struct {
 	keys  map[string]bool
 	until clock.Instant // the whole set expires at this time
 }
 
-func (b *besideJava) add(key string, now clock.Instant) {
+func (b *javaHeldLocks) add(key string, now clock.Instant) {
 	if now >= b.until {
 		b.keys = make(map[string]bool)
 		b.until = now.Add(javaRemembered)
@@ -32,4 +32,4 @@ func (b *besideJava) add(key string, now clock.Instant) {
 	b.keys[key] = true
 }
 
-func (b *besideJava) has(key string, now clock.Instant) bool { return now < b.until && b.keys[key] }
+func (b *javaHeldLocks) has(key string, now clock.Instant) bool { return now < b.until && b.keys[key] }

@@ -29,7 +29,7 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 		} else {
 			o = e.refOwnerLocked(l, params.Owner)
 		}
-		o.fresh = params.Fresh
+		o.generatedByCall = params.Fresh
 		states[i] = o //nolint:gosec // states is as long as locks
 	}
 	return nil
@@ -64,9 +64,9 @@ func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerSta
 // returns why the call may not continue, such as a cancelled context, or nil. If a request has
 // failed and the call was stopped too, the error names both causes, and combined is true.
 func finalError(err error, stopReason func() error) (combined bool, final error) {
-	if reqerr.FromServer(err) {
+	if reqerr.IsFailedRequest(err) {
 		if reason := stopReason(); reason != nil {
-			return true, reqerr.EndedBecauseOf(reason, err)
+			return true, reqerr.WithOutage(reason, err)
 		}
 	}
 	return false, reqerr.Describe(err)

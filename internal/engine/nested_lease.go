@@ -17,7 +17,7 @@ import (
 // nestedHoldEndsLocked yields the holds that are nested in the owner's first exclusive hold, each
 // with the time at which it expires. A hold lasts at least as long as the holds of its mode that
 // may be nested in it: all later holds, except the read holds of sibling goroutines.
-func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
+func (o *ownerState) nestedHoldEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	outer := slices.IndexFunc(o.holds, (*Hold).isExclusive)
 	if outer < 0 {
 		return
@@ -25,7 +25,7 @@ func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	var laterEnds [2]clock.Instant                     // by lease.Mode, the latest end without a reentry.Call
 	innerEnds := make(map[*reentry.Call]clock.Instant) // the latest end of reads nested in a call; nil: any
 	for _, hold := range slices.Backward(o.holds[outer+1:]) {
-		end := max(hold.ownEndLocked(), laterEnds[hold.mode()])
+		end := max(hold.ownLeaseEndLocked(), laterEnds[hold.mode()])
 		call := hold.readCallLocked()
 		if !hold.isExclusive() {
 			end = max(end, innerEnds[call])
@@ -45,11 +45,11 @@ func (o *ownerState) ownEndsLocked(yield func(*Hold, clock.Instant) bool) {
 // ownLeaseEndLocked returns when h would expire if it were its owner's only hold. That is
 // clock.Never if h is renewed and has no WithMaxHold. After a WithMaxHold, the last renewal would
 // last for at most one watchdog timeout.
-func (h *Hold) ownEndLocked() clock.Instant {
+func (h *Hold) ownLeaseEndLocked() clock.Instant {
 	switch {
-	case h.ownLimit:
+	case h.hasOwnMaxHold:
 		return max(h.fixedUntil, h.renewUntil.Add(h.lock.Engine.cfg.LockWatchdogTimeout))
-	case h.watched:
+	case h.wantsRenewal:
 		return clock.Never
 	default:
 		return h.fixedUntil
@@ -62,7 +62,7 @@ func (h *Hold) readCallLocked() *reentry.Call {
 	if h.isExclusive() {
 		return nil
 	}
-	return h.lock.Engine.holders.entries[h].Call()
+	return h.lock.Engine.holders.claims[h].Call()
 }
 
 // isSiblingOfLocked reports whether the read holds h and earlier were taken side by side under one
@@ -80,9 +80,9 @@ func (a *acquisition) nestedLeaseExpiredLocked(sent, now clock.Instant) bool {
 }
 
 // holdEndLocked returns when the hold expires unless it is renewed.
-func (o *ownerState) endOfLocked(hold *Hold) clock.Instant {
+func (o *ownerState) holdEndLocked(hold *Hold) clock.Instant {
 	end := o.ledger.ValidUntil(hold.mode())
-	for nested, own := range o.ownEndsLocked {
+	for nested, own := range o.nestedHoldEndsLocked {
 		if nested == hold {
 			return min(end, own)
 		}
@@ -94,7 +94,7 @@ func (o *ownerState) endOfLocked(hold *Hold) clock.Instant {
 // expires before the lock does, nextEndLocked also returns the hold.
 func (o *ownerState) nextEndLocked() (end clock.Instant, nested *Hold) {
 	end = o.validUntilLocked()
-	for hold, own := range o.ownEndsLocked {
+	for hold, own := range o.nestedHoldEndsLocked {
 		if own < end {
 			end, nested = own, hold
 		}
@@ -110,15 +110,15 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 			return
 		}
 		if nested.isExclusive() { // the release of the expired hold must not restart the lease
-			o.lease = shortestRest
+			o.lease = minRemainingLease
 			o.leaseChosen = true
 		}
-		if !nested.watched { // the renewals of other holds overwrite the lease that events report
+		if !nested.wantsRenewal { // the renewals of other holds overwrite the lease that events report
 			nested.Lease = min(nested.Lease, nested.fixedUntil.Sub(nested.Since))
 		}
-		e.leaveEntryAfterMarginLocked(nested)
+		e.leaveClaimAfterMarginLocked(nested)
 		why := fmt.Errorf("%w; only this nested hold has ended, and the outer hold still has the lock",
-			lifetime.Expired(nil, nested.watched, !nested.watched))
+			lifetime.ExpiryErr(nil, nested.wantsRenewal, !nested.wantsRenewal))
 		e.loseSomeLocked(o, why, func(hold *Hold) bool { return hold == nested })
 	}
 }
@@ -126,9 +126,9 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 // leaveClaimAfterMarginLocked ends the claim of an expired nested hold after its lease's margin for
 // clock drift. Other goroutines can't re-enter until then, so the hold's work has as long to stop
 // as Redis would give it.
-func (e *Engine) leaveEntryAfterMarginLocked(hold *Hold) {
-	if claim := e.holders.entries[hold]; claim != nil {
-		delete(e.holders.entries, hold)
+func (e *Engine) leaveClaimAfterMarginLocked(hold *Hold) {
+	if claim := e.holders.claims[hold]; claim != nil {
+		delete(e.holders.claims, hold)
 		time.AfterFunc(hold.Lease-e.cfg.Trust(hold.Lease), claim.Leave)
 	}
 }

@@ -27,11 +27,11 @@ func (c *change) mayRecountLocked() bool {
 	switch {
 	case e.cfg.CheckLockSyncedSlaves.Count() > 0:
 		return false // the user requires that replicas acknowledge each write
-	case c.lock.Kind.HasReaders, c.noted:
+	case c.lock.Kind.HasReaders, c.writesNote:
 		return false // the request writes more than the hold count and the lease
 	case c.lease != watchdogLease:
 		return false // the request sets another lease than a renewal does
-	case !c.ownerState.watchedLocked(c.sent.Add(watchdogLease)):
+	case !c.ownerState.needsRenewalLocked(c.sent.Add(watchdogLease)):
 		return false // the renewals may stop before this lease expires
 	default:
 		return e.session.Servers.ReplicaWait(c.lock.Key) > 0
@@ -60,9 +60,9 @@ func (a *acquisition) tryRecountLocked(c *change) (token int64) {
 func (e *Engine) planAfterChangeLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
 	switch {
 	case !o.ledger.OnlyCounted():
-		e.planLocked(o, sent, lease)
+		e.planRenewalLocked(o, sent, lease)
 	case o.renewal.state == renewalUnplanned: // the owner's other holds ended during the request
 		lease = e.cfg.LockWatchdogTimeout
-		e.planLocked(o, o.validUntilLocked().Add(-e.cfg.Trust(lease)), lease)
+		e.planRenewalLocked(o, o.validUntilLocked().Add(-e.cfg.Trust(lease)), lease)
 	}
 }

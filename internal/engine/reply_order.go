@@ -29,7 +29,7 @@ var errOvertaken = errors.New("another reply contradicted the grant")
 
 // numberReplyLocked gives the next sequence number to a reply that has just granted the owner a
 // lock, or shown that the lock is lost.
-func (e *Engine) numberReplyLocked(o *ownerState) { o.lastReply = e.requests.Add(1) }
+func (e *Engine) numberReplyLocked(o *ownerState) { o.lastReply = e.requestCounter.Add(1) }
 
 // overtakenLocked reports whether a reply that contradicts the grant of hold has arrived since the
 // granted request began. request is that request's number. If such a reply gave the lock to another

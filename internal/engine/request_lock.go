@@ -20,28 +20,28 @@ var errRequestLockBusy = fault.Marked(
 // A request lock is an in-process FIFO mutex for one owner and one Redis lock. Unlike the client's
 // mutex, it stays locked during a request, so only one request at a time changes the owner's hold
 // count.
-type lockClaim struct {
+type requestLockPlace struct {
 	ownerState *ownerState
 	// lockPassed is closed when the previous call passes the request lock to this call. It is nil if
 	// the request lock was free and this call took it immediately.
-	granted chan struct{}
+	lockPassed chan struct{}
 }
 
 // queueForRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
 // never blocks.
-func (o *ownerState) claimRequestLockLocked() lockClaim {
-	place := lockClaim{ownerState: o}
+func (o *ownerState) queueForRequestLockLocked() requestLockPlace {
+	place := requestLockPlace{ownerState: o}
 	if !o.tryRequestLockLocked() {
-		place.granted = make(chan struct{})
-		o.requestQueue = append(o.requestQueue, place.granted)
+		place.lockPassed = make(chan struct{})
+		o.requestQueue = append(o.requestQueue, place.lockPassed)
 	}
 	return place
 }
 
 // awaitRelocking waits for the request lock. If it returns true, the caller must call
 // releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the call leaves the queue.
-func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
-	if c.granted == nil {
+func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
+	if c.lockPassed == nil {
 		return true
 	}
 	// Release the client's mutex while waiting, and lock it again on return. Defer Lock before calling
@@ -55,7 +55,7 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 	}()
 	mu.Unlock()
 	select {
-	case <-c.granted:
+	case <-c.lockPassed:
 		return true
 	case <-ctx.Done():
 		return false
@@ -64,9 +64,9 @@ func (c lockClaim) awaitRelocking(ctx context.Context) (acquired bool) {
 
 // withdrawLocked removes the call from the queue. If the call has received the request lock in the
 // meantime, withdrawLocked releases the request lock instead.
-func (c lockClaim) withdrawLocked() {
+func (c requestLockPlace) withdrawLocked() {
 	o := c.ownerState
-	if i := slices.Index(o.requestQueue, c.granted); i >= 0 {
+	if i := slices.Index(o.requestQueue, c.lockPassed); i >= 0 {
 		o.requestQueue = slices.Delete(o.requestQueue, i, i+1)
 	} else {
 		o.releaseRequestLockLocked()
@@ -83,9 +83,9 @@ func (c lockClaim) withdrawLocked() {
 func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	e := o.lock.Engine
 	for err == nil {
-		place := o.claimRequestLockLocked()
+		place := o.queueForRequestLockLocked()
 		if !place.awaitRelocking(ctx) {
-			return reqerr.OfRequest(errRequestLockBusy)
+			return reqerr.FailedRequest(errRequestLockBusy)
 		}
 		if !o.inDoubt() {
 			return nil

@@ -23,12 +23,12 @@ const maxPastLease = 10_000
 // gives up anyway if the server's error is permanent, the client is shutting down, or maxPastLease
 // is reached.
 func (r *resolver) givesUpLocked(res *resolution, now clock.Instant) bool {
-	if slices.ContainsFunc(res.list, func(u unresolved) bool { return now < u.until }) {
+	if slices.ContainsFunc(res.list, func(u unresolvedRequest) bool { return now < u.until }) {
 		return false
 	}
 	errReply := reply.Of(res.err)
-	permanentError := errReply.Is() && !errReply.Retryable()
-	if !res.mayChangeLocked() || permanentError {
+	permanentError := errReply.IsReply() && !errReply.Retryable()
+	if !res.lostRequestMayRunLocked() || permanentError {
 		return true
 	}
 	if r.engine.session.StateLocked() >= session.Draining {

@@ -17,7 +17,7 @@ import (
 
 // unresolvedRequest records state that Redis may still keep for an owner: a hold count above the
 // owner's live holds, or an entry in the fair queue. The resolver removes that state.
-type unresolved struct {
+type unresolvedRequest struct {
 	lock *Lock
 
 	// request is the number of the request whose reply was lost. The resolver writes a tombstone key
@@ -29,14 +29,14 @@ type unresolved struct {
 	// If the reply arrives, the request can't run again, and needs no tombstone key. That saves
 	// memory: a tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands
 	// of requests a second.
-	awaited bool
+	awaitsLateReply bool
 
 	// keepsForMinHold is true for a release that leaves the lock taken until MinHold is over.
-	keeps bool
+	keepsForMinHold bool
 
 	// fairEntryTTL is how long other clients treat the owner's entry in the fair queue as a live
 	// waiter. It is 0 if this request concerns a hold count and not the fair queue.
-	aliveFor time.Duration
+	fairEntryTTL time.Duration
 
 	// until is the time by which the state in Redis has expired by itself, provided that the server
 	// ran the request within the command timeout. The resolver never gives up before that time.
@@ -51,11 +51,11 @@ type unresolvedSet struct {
 
 	// The client's mutex guards the fields below.
 
-	list    []unresolved   // the unresolved requests, oldest first
-	queue   *[]*ownerState // points to the worker's queue that contains the owner state; nil if none
-	err     error          // the latest error that has kept the requests unresolved
-	triedAt *topology.Node // the master on which the resolver's last try failed
-	tried   chan struct{}  // closed and replaced each time that a try of the resolver fails
+	list           []unresolvedRequest // the unresolved requests, oldest first
+	queue          *[]*ownerState      // points to the worker's queue that contains the owner state; nil if none
+	err            error               // the latest error that has kept the requests unresolved
+	failedOnMaster *topology.Node      // the master on which the resolver's last try failed
+	tryFailed      chan struct{}       // closed and replaced each time that a try of the resolver fails
 
 	// returnTo is the ticket of a failed Resume. The resolver gives the lock back to this ticket
 	// instead of releasing it. It is nil in all other cases.
@@ -64,17 +64,17 @@ type unresolvedSet struct {
 
 // markInDoubtLocked adds u to the owner's unresolved requests. If u is the first of them, it hands
 // the owner to the resolver. err, if not nil, is the cause that waiting calls will report.
-func (e *Engine) markInDoubtLocked(o *ownerState, u unresolved, err error) {
-	u.until = o.expiresOnServerLocked(u.aliveFor).Add(e.cfg.Timeout)
+func (e *Engine) markInDoubtLocked(o *ownerState, u unresolvedRequest, err error) {
+	u.until = o.expiresOnServerLocked(u.fairEntryTTL).Add(e.cfg.Timeout)
 	set := o.unresolved.Load()
 	if set == nil {
-		set = &unresolvedSet{resolved: make(chan struct{}), tried: make(chan struct{}), err: reqerr.ErrNoAnswer}
+		set = &unresolvedSet{resolved: make(chan struct{}), tryFailed: make(chan struct{}), err: reqerr.ErrNoAnswer}
 		o.unresolved.Store(set)
 		e.resolver.addLocked(o)
 	}
 	set.list = append(set.list, u)
-	if len(o.holds) == 0 && u.aliveFor == 0 { // Redis may have a grant that no hold accounts for
-		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved, o.preferLocked)
+	if len(o.holds) == 0 && u.fairEntryTTL == 0 { // Redis may have a grant that no hold accounts for
+		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved, o.hurryResolverLocked)
 	}
 	if err != nil {
 		set.err = err
@@ -84,13 +84,13 @@ func (e *Engine) markInDoubtLocked(o *ownerState, u unresolved, err error) {
 // releaseLaterLocked makes the resolver lower the owner's hold count in Redis to the number of live
 // holds in this client. If the owner has no holds, that releases the lock.
 func (e *Engine) releaseLaterLocked(o *ownerState, l *Lock, err error) {
-	e.markInDoubtLocked(o, unresolved{lock: l}, err)
+	e.markInDoubtLocked(o, unresolvedRequest{lock: l}, err)
 }
 
 // awaitsReplyLocked reports whether awaitLateReply is still waiting for the reply to any request in
 // the set.
 func (set *unresolvedSet) awaitsReplyLocked() bool {
-	return slices.ContainsFunc(set.list, func(u unresolved) bool { return u.awaited })
+	return slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.awaitsLateReply })
 }
 
 // inDoubt reports whether the owner has unresolved requests. It does not need the client's mutex.
@@ -108,9 +108,9 @@ func (o *ownerState) returnToLocked() *ticket.Ticket {
 // lostRequestMayRunLocked reports whether a request with a lost reply can still run and change the
 // owner's lock in Redis. While it can, the reply to a renewal proves nothing. A release that the
 // resolver has yet to send does not count: it will run after any renewal that is answered already.
-func (o *ownerState) mayChangeLocked() bool {
+func (o *ownerState) lostRequestMayRunLocked() bool {
 	set := o.unresolved.Load()
-	return set != nil && slices.ContainsFunc(set.list, func(u unresolved) bool { return u.request != 0 || u.awaited })
+	return set != nil && slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.request != 0 || u.awaitsLateReply })
 }
 
 // awaitLateReply waits up to one command timeout for the reply to a cancelled call's request. It
@@ -126,11 +126,11 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 	defer e.mu.Unlock()
 	list := o.unresolved.Load().list
 	for i := range list {
-		if u := &list[i]; u.request == request && u.awaited {
-			u.awaited = false
+		if u := &list[i]; u.request == request && u.awaitsLateReply {
+			u.awaitsLateReply = false
 			if replied {
 				u.request = 0
-				o.ledger.Outdate()
+				o.ledger.AdvanceEpoch()
 			}
 		}
 	}
@@ -149,7 +149,7 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	set.waiting.Add(1)
 	defer set.waiting.Add(-1)
 	e.mu.Lock()
-	o.preferLocked()
+	o.hurryResolverLocked()
 	e.mu.Unlock()
 	select {
 	case <-set.resolved:
@@ -170,7 +170,7 @@ func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
 	}
 	for {
 		e.mu.Lock()
-		tried := set.tried
+		tried := set.tryFailed
 		e.mu.Unlock()
 		select {
 		case <-set.resolved:
@@ -182,7 +182,7 @@ func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
 		case <-tried:
 		}
 		e.mu.Lock()
-		master := set.triedAt
+		master := set.failedOnMaster
 		e.mu.Unlock()
 		if !e.session.Servers.IsFormerMaster(ctx, o.lock.Key, master, set.resolved) {
 			return e.whyInDoubt(set)
@@ -199,9 +199,9 @@ func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 		return nil
 	}
 	if conn.NotSent(set.err) { // the missing connection would fail the call anyway
-		return reqerr.OfRequest(set.err)
+		return reqerr.FailedRequest(set.err)
 	}
-	return reqerr.OfRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
+	return reqerr.FailedRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }
 
 // removeResolvedLocked removes the owner's n oldest unresolved requests. If none is left, the owner
@@ -216,7 +216,7 @@ func (e *Engine) removeResolvedLocked(o *ownerState, n int) {
 	o.unresolved.Store(nil)
 	e.waiters.RemoveOrphanLocked(o.lock.Key, set.resolved)
 	close(set.resolved)
-	delete(e.resolver.all, o)
+	delete(e.resolver.ownersInDoubt, o)
 	delete(e.resolver.pastLease, o)
 	if len(o.holds) > 0 {
 		e.renewSoonLocked(o) // restore the validity, which the lost request may have shortened

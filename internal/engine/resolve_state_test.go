@@ -32,7 +32,7 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 	}
 	o := holds[0].ownerState
 	entry := e.beginChangeLocked(e.now(), o, l, 3, time.Second)
-	e.markInDoubtLocked(o, unresolved{lock: l, request: entry.request}, nil)
+	e.markInDoubtLocked(o, unresolvedRequest{lock: l, request: entry.request}, nil)
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
@@ -51,7 +51,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
 		e.mu.Lock()
 		o := e.refOwnerLocked(l, ownership.Owner{Thread: owner})
-		e.markInDoubtLocked(o, unresolved{lock: l, request: e.requests.Add(1)}, nil)
+		e.markInDoubtLocked(o, unresolvedRequest{lock: l, request: e.requestCounter.Add(1)}, nil)
 		e.mu.Unlock()
 		ended := make(chan error, 1)
 		go func() {
@@ -61,7 +61,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		require.Eventually(t, func() bool {
 			e.mu.Lock()
 			defer e.mu.Unlock()
-			return o.users == 2
+			return o.refCount == 2
 		}, 10*time.Second, time.Millisecond, "the call waits")
 		e.session.Close()
 		select {
@@ -77,7 +77,7 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 // given up by then, the lock would stay taken without a holder.
 func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T) {
 	t.Parallel()
-	lost := reqerr.OfRequest(reqerr.ErrNoAnswer)
+	lost := reqerr.FailedRequest(reqerr.ErrNoAnswer)
 	for _, mode := range []lease.Mode{lease.Exclusive, lease.Shared} {
 		e := bare(config.Config{})
 		e.session.Servers = new(topology.Topology)
@@ -110,7 +110,7 @@ func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	o, now := inner.ownerState, e.now()
 	inner.endLocked()
 	e.beginReleaseLocked(o, l)
-	require.Len(t, e.dueNow(now).renew, 1)
-	e.renewedLocked(renewing{ownerState: o, epoch: o.ledger.Epoch(), exclusive: true}, now, now, true, nil)
-	require.Empty(t, e.dueNow(now).renew, "the next renewal is sent at once")
+	require.Len(t, e.collectDueWork(now).renew, 1)
+	e.applyRenewalResultLocked(renewalSnapshot{ownerState: o, epoch: o.ledger.Epoch(), exclusive: true}, now, now, true, nil)
+	require.Empty(t, e.collectDueWork(now).renew, "the next renewal is sent at once")
 }

@@ -26,8 +26,8 @@ import (
 // beginVerifyingLocked records that the call has handed the lock off locally.
 func (u *unlockCall) beginVerifyingLocked() {
 	u.advance(stateHandedOffLocally)
-	u.acquisitions = u.ownerState.acquisitions
-	u.ownerState.verifying++
+	u.firstHoldRequests = u.ownerState.firstHoldRequests
+	u.ownerState.verifyingUnlocks++
 }
 
 // verifyHandOff returns the outcome of an Unlock that has handed the lock off locally. If Redis has
@@ -46,12 +46,12 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 	defer e.mu.Unlock()
 	why := errHolderGone
 	if err == nil && l.Kind.Count(state, field) == 0 {
-		why = goneFrom(state)
+		why = causeOfLoss(state)
 		err = u.loseUnlessReleasedRelocking(why)
 	}
 	switch {
 	case u.sawLossLocked():
-		return unlockResult{progress: progressDone, err: e.explain(why)}
+		return unlockResult{progress: progressDone, err: e.explainLoss(why)}
 	case err != nil:
 		err = fmt.Errorf("the server did not confirm the release, which was a hand-off: %w", reqerr.Describe(err))
 		return unlockResult{progress: progressUnconfirmed, err: err}
@@ -70,7 +70,7 @@ func (u *unlockCall) loseUnlessReleasedRelocking(why error) error {
 		return err
 	}
 	defer o.releaseRequestLockLocked()
-	if o.acquisitions != u.acquisitions || o.ledger.MayHave(lease.Exclusive, 0) {
+	if o.firstHoldRequests != u.firstHoldRequests || o.ledger.MayHaveCount(lease.Exclusive, 0) {
 		return nil
 	}
 	if !u.sawLossLocked() { // count it once, or 256 calls would bring the counter back to its start

@@ -58,9 +58,9 @@ type Scan[T any] struct {
 
 // These errors say why the replies verify no layout.
 var (
-	ErrUnconfirmed = errors.New("no known server confirms where the masters are")
-	errForeign     = errors.New("no known server confirms where the masters are, and those that respond belong to another deployment")
-	errNoMasters   = errors.New("the servers report no master, or disagree about it; check the state reported by CLUSTER INFO or the sentinels")
+	ErrUnverifiedLayout = errors.New("no known server confirms where the masters are")
+	errForeign          = errors.New("no known server confirms where the masters are, and those that respond belong to another deployment")
+	errNoMasters        = errors.New("the servers report no master, or disagree about it; check the state reported by CLUSTER INFO or the sentinels")
 )
 
 // Next decides which layout follows the one in force; nil is none. The rules are in the package
@@ -70,7 +70,7 @@ func (e *Evidence) Next(r Scan[View], forget time.Duration) (*Evidence, error) {
 	if e == nil {
 		first, votes, err := firstLayout(r.Replies)
 		if err == nil && !r.Complete && 2*votes <= r.Configured {
-			err = ErrUnconfirmed
+			err = ErrUnverifiedLayout
 		}
 		if err != nil {
 			return nil, err
@@ -94,10 +94,10 @@ func (e *Evidence) update(r Scan[View], forget time.Duration) (*Evidence, error)
 	switch {
 	case over && len(anew.homes) > 0 && (anew.OfCluster() || Quorum(len(ours), len(e.Servers))):
 		return anew, nil
-	case next.confirmedBy(ours):
+	case next.masterNamedBy(ours):
 		return next, nil
 	case len(anew.homes) > 0 || len(ours) == len(r.Replies):
-		return next, ErrUnconfirmed
+		return next, ErrUnverifiedLayout
 	}
 	if first, votes, err := firstLayout(r.Replies); over && err == nil && 2*votes > r.Configured {
 		return first, nil
@@ -302,7 +302,7 @@ func (e *Evidence) assign(before *Evidence) {
 }
 
 // masterNamedBy says whether servers name a master that is in force.
-func (e *Evidence) confirmedBy(ours []View) bool {
+func (e *Evidence) masterNamedBy(ours []View) bool {
 	return slices.ContainsFunc(e.Claims, func(c Claim) bool {
 		return c.InForce && slices.ContainsFunc(ours, func(v View) bool { return v.Names(c.Master) })
 	})

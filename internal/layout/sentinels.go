@@ -22,7 +22,7 @@ type SentinelCount struct {
 	// Forgettable is how many of the voters would stop counting after SENTINEL RESET.
 	Forgettable int
 
-	confirmed time.Time // when a scan last gave a reason for so many voters
+	justifiedAt time.Time // when a scan last gave a reason for so many voters
 }
 
 // Next is the count after a scan. configured is the number of addresses in the config.
@@ -39,10 +39,10 @@ func (c SentinelCount) Next(now time.Time, views []View, configured int) Sentine
 	certain := max(configured, min(len(LivingSentinels(views)), largest))
 	least := max(certain, min(largest, usualSentinels))
 	switch anew := max(least, smallest); {
-	case c.confirmed.IsZero(), anew < c.Voters && now.Sub(c.confirmed) > votersRemembered:
-		c.Voters, c.confirmed = anew, now
+	case c.justifiedAt.IsZero(), anew < c.Voters && now.Sub(c.justifiedAt) > votersRemembered:
+		c.Voters, c.justifiedAt = anew, now
 	case anew >= c.Voters:
-		c.Voters, c.confirmed = max(c.Voters, least), now
+		c.Voters, c.justifiedAt = max(c.Voters, least), now
 	}
 	c.Forgettable = 0
 	if largest > certain {

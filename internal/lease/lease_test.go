@@ -259,7 +259,7 @@ func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	r.Begin(lease.Exclusive, 1, clock.Instant(time.Minute))
 	r.TookEffect()
 	epoch := r.Epoch()
-	r.Outdate()
+	r.AdvanceEpoch()
 	require.False(t, r.Renewed(epoch, clock.Instant(time.Hour)))
 	require.False(t, r.Unchanged(epoch))
 	require.Equal(t, clock.Instant(time.Minute), r.ValidUntil(lease.Exclusive))
@@ -306,8 +306,8 @@ func TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped
 		"a write, a read":  {[]func(*lease.Ledger){write, read}, false},
 		"a read, a write":  {[]func(*lease.Ledger){read, write}, false},
 		"a read in doubt":  {[]func(*lease.Ledger){request(lease.Shared, (*lease.Ledger).MayHaveEffect)}, false},
-		"a late reply":     {[]func(*lease.Ledger){read, (*lease.Ledger).Outdate}, false},
-		"reads after that": {[]func(*lease.Ledger){(*lease.Ledger).Outdate, read, read}, false},
+		"a late reply":     {[]func(*lease.Ledger){read, (*lease.Ledger).AdvanceEpoch}, false},
+		"reads after that": {[]func(*lease.Ledger){(*lease.Ledger).AdvanceEpoch, read, read}, false},
 	} {
 		var r lease.Ledger
 		write(&r)

@@ -16,6 +16,6 @@ func TestCodeNamesThePackageAlsoIfItsPathEndsInAVersion(t *testing.T) {
 		"shop.test/wallet/v2/store.Debit":            "store.Debit",
 		"shop.test/wallet/v1beta1.(*Store).Debit-fm": "wallet/v1beta1.(*Store).Debit",
 	} {
-		assert.Equal(t, want+" (store.go:7)", describe(function, "/src/store.go", 7))
+		assert.Equal(t, want+" (store.go:7)", describeFrame(function, "/src/store.go", 7))
 	}
 }

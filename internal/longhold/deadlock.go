@@ -31,7 +31,7 @@ func (r *Recorder) NoteWait(ctx context.Context, l Contended, waited time.Durati
 	if !hasLiveHold(ctx) && !slices.ContainsFunc(latest.oldSites, stack.RunsUnder) {
 		return nil
 	}
-	s, d, key := suspectsOf(l)
+	s, d, key := stuckDetectorOf(l)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if candidate := d.addLocked(s, l, key); candidate != nil {

@@ -166,7 +166,7 @@ func (r *Recorder) commandFor(c *recordChange) luacall.Call[string] {
 // such as an ACL rule. Any other request is repeated in the next round, also at a full memory.
 func isFinal(err error) bool {
 	r := reply.Of(err)
-	return err == nil || r.Is() && !r.Passing() && !reqerr.Retryable(err) && !topology.Unsettled(err)
+	return err == nil || r.IsReply() && !r.MayBeTemporary() && !reqerr.Retryable(err) && !topology.Unsettled(err)
 }
 
 // finishBatch applies the results of a batch.
@@ -216,8 +216,8 @@ func (r *Recorder) awaitBatches() {
 	}
 }
 
-// runCommands sends commands with one key each, within one command timeout. Unlike session.All, it
-// follows a key whose hash slot is moving, and still works while the client closes.
+// runCommands sends commands with one key each, within one command timeout. Unlike session.CallAll,
+// it follows a key whose hash slot is moving, and still works while the client closes.
 func runCommands(ctx context.Context, s *session.Session, calls []luacall.Call[string]) []luacall.Result[string] {
 	limit := session.WithTimeout(ctx, s.Timeouts.Command)
 	defer limit.End()
@@ -228,7 +228,7 @@ func runCommands(ctx context.Context, s *session.Session, calls []luacall.Call[s
 			result.Value, result.Err = topology.Run(limit, s.Servers, calls[i])
 		}
 		if result.Err != nil {
-			result.Err = reqerr.OfRequest(result.Err)
+			result.Err = reqerr.FailedRequest(result.Err)
 		}
 	}
 	return results

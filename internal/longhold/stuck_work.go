@@ -27,8 +27,8 @@ type lateWorkState struct {
 }
 
 func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
-	links := seen.hold.Links().Whole()
-	if seen.site.Use == lifetime.ByHand || links.WorkErr() == nil {
+	links := seen.hold.Links().Outermost()
+	if seen.site.Use == lifetime.ForManualUnlock || links.WorkErr() == nil {
 		return
 	}
 	if _, noted := w.current[links]; noted {

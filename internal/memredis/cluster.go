@@ -41,7 +41,7 @@ func keysOf(name string, args []string) []string {
 // missing is how many of the keys are not here.
 func (s *Server) missing(keys []string) (n int) {
 	for _, key := range keys {
-		if s.findEntry(key) == nil {
+		if s.findKeyData(key) == nil {
 			n++
 		}
 	}
@@ -95,7 +95,7 @@ func asking(c *Session, _ []string) any {
 func (s *Server) Migrate(key string, to *Server) {
 	s.mu.Lock()
 	s.now = s.clock.Now().UnixMilli()
-	e := s.findEntry(key)
+	e := s.findKeyData(key)
 	if e != nil {
 		s.remove(key)
 	}

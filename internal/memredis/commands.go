@@ -126,7 +126,7 @@ func boolReply(is bool) any {
 func del(s *Server, keys []string) any {
 	n := 0
 	for _, key := range keys {
-		if s.findEntry(key) != nil {
+		if s.findKeyData(key) != nil {
 			s.remove(key)
 			n++
 		}
@@ -137,7 +137,7 @@ func del(s *Server, keys []string) any {
 func exists(s *Server, keys []string) any {
 	n := 0
 	for _, key := range keys {
-		if s.findEntry(key) != nil {
+		if s.findKeyData(key) != nil {
 			n++
 		}
 	}
@@ -145,7 +145,7 @@ func exists(s *Server, keys []string) any {
 }
 
 func typeOf(s *Server, args []string) any {
-	e := s.findEntry(args[0])
+	e := s.findKeyData(args[0])
 	if e == nil {
 		return status("none")
 	}
@@ -168,7 +168,7 @@ func pexpire(s *Server, args []string) any {
 	if ms > math.MaxInt64-s.now || ms < math.MinInt64+s.now {
 		return failure("ERR invalid expire time in 'pexpire' command")
 	}
-	e := s.findEntry(args[0])
+	e := s.findKeyData(args[0])
 	if e == nil {
 		return boolReply(false)
 	}
@@ -182,7 +182,7 @@ func pexpire(s *Server, args []string) any {
 }
 
 func pttl(s *Server, args []string) any {
-	switch e := s.findEntry(args[0]); {
+	switch e := s.findKeyData(args[0]); {
 	case e == nil:
 		return int64(-2)
 	case e.expires == 0:
@@ -193,7 +193,7 @@ func pttl(s *Server, args []string) any {
 }
 
 func persist(s *Server, args []string) any {
-	e := s.findEntry(args[0])
+	e := s.findKeyData(args[0])
 	if e == nil || e.expires == 0 {
 		return boolReply(false)
 	}
@@ -217,7 +217,7 @@ func get(s *Server, args []string) any {
 	switch {
 	case !right:
 		return wrongType
-	case s.findEntry(args[0]) == nil:
+	case s.findKeyData(args[0]) == nil:
 		return nil
 	}
 	return value
@@ -225,7 +225,7 @@ func get(s *Server, args []string) any {
 
 // set implements the command SET. PX is its only option.
 func set(s *Server, args []string) any {
-	e := &entry{value: args[1]}
+	e := &keyData{value: args[1]}
 	if len(args) > 2 {
 		if len(args) != 4 || !strings.EqualFold(args[2], "px") {
 			return syntaxError
@@ -261,9 +261,9 @@ func addToNumber(s *Server, args []string, by int64) any {
 	if !right {
 		return wrongType
 	}
-	e := s.findEntry(args[0])
+	e := s.findKeyData(args[0])
 	if e == nil {
-		e, text = &entry{}, "0"
+		e, text = &keyData{}, "0"
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {

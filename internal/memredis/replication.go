@@ -12,11 +12,11 @@ const Version = "7.0.15"
 
 // Change is what one command has written, or all that a master has.
 type Change struct {
-	Offset  int64 // of the master after it
-	All     bool  // the replica forgets what it had
-	Asks    bool  // it is no write, but asks to acknowledge what came before it
-	entries map[string]*entry
-	history int64
+	Offset    int64 // of the master after it
+	All       bool  // the replica forgets what it had
+	Asks      bool  // it is no write, but asks to acknowledge what came before it
+	dataByKey map[string]*keyData
+	history   int64
 }
 
 // histories counts the ids that servers have given to their data.
@@ -55,11 +55,11 @@ func (s *Server) Attach(link Link) *Replica {
 	r := &Replica{master: s, link: link, acked: -1}
 	s.replicas, s.backlog = append(s.replicas, r), 1
 	s.syncs++
-	all := make(map[string]*entry, len(s.keys))
+	all := make(map[string]*keyData, len(s.keys))
 	for key, e := range s.keys {
 		all[key] = e.clone()
 	}
-	link.Send(Change{Offset: s.offset, All: true, entries: all, history: s.history})
+	link.Send(Change{Offset: s.offset, All: true, dataByKey: all, history: s.history})
 	return r
 }
 
@@ -97,9 +97,9 @@ func (s *Server) Apply(c Change) {
 	s.backlog, s.offset = 1, c.Offset
 	s.applied++
 	if c.All {
-		s.keys, s.history, s.continues = make(map[string]*entry), c.history, 0
+		s.keys, s.history, s.continues = make(map[string]*keyData), c.history, 0
 	}
-	for key, e := range c.entries {
+	for key, e := range c.dataByKey {
 		if e == nil {
 			delete(s.keys, key)
 		} else {
@@ -169,13 +169,13 @@ func (s *Server) replicate() {
 		s.changed = s.changed[:0]
 		return
 	}
-	entries := make(map[string]*entry, len(s.changed))
+	entries := make(map[string]*keyData, len(s.changed))
 	for _, key := range s.changed {
 		entries[key] = s.keys[key].clone()
 	}
 	s.changed = s.changed[:0]
 	for _, r := range s.replicas {
-		r.link.Send(Change{Offset: s.offset, entries: entries})
+		r.link.Send(Change{Offset: s.offset, dataByKey: entries})
 	}
 }
 

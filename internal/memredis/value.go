@@ -7,12 +7,12 @@ import (
 
 // keyData is the value and the expiry of one key. The store changes it in place, so a replica gets
 // a copy.
-type entry struct {
+type keyData struct {
 	value   any   // string, *hash, *list or *sortedSet
 	expires int64 // milliseconds since the epoch; 0: never
 }
 
-func (e *entry) clone() *entry {
+func (e *keyData) clone() *keyData {
 	if e == nil {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (e *entry) clone() *entry {
 }
 
 // empty says whether the key must go: Redis keeps no empty collections.
-func (e *entry) empty() bool {
+func (e *keyData) empty() bool {
 	switch v := e.value.(type) {
 	case *hash:
 		return len(v.values) == 0

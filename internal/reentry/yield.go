@@ -10,9 +10,9 @@ const minYield, maxYield = 50 * time.Millisecond, 2 * time.Second
 
 // yieldTime returns how long the reader c lets writers go first: as long as the oldest waiter has
 // waited so far. So a writer behind long reads gets more time with each new reader.
-func (c *Entry) yieldTime() time.Duration {
-	table.Lock()
-	defer table.Unlock()
+func (c *Claim) yieldTime() time.Duration {
+	queueTable.Lock()
+	defer queueTable.Unlock()
 	if c.state != stateWaiting {
 		return 0
 	}
@@ -21,9 +21,9 @@ func (c *Entry) yieldTime() time.Duration {
 
 // stopYielding lets the reader c join the open readers, although a writer waits. It also marks the
 // open reader as slow. Later readers then do not yield, or each read of a loop would be delayed.
-func (c *Entry) stopYielding() {
-	table.Lock()
-	defer table.Unlock()
+func (c *Claim) stopYielding() {
+	queueTable.Lock()
+	defer queueTable.Unlock()
 	if c.state != stateWaiting {
 		return
 	}

@@ -38,7 +38,7 @@ const (
 // command. A reply that names a passing state, such as LOADING, is no refusal.
 func Is(err error) bool {
 	r := reply.Of(err)
-	return r.Is() && !r.Temporary()
+	return r.IsReply() && !r.Temporary()
 }
 
 // Streak holds the consecutive refusals of one command at one server. The zero value has no

@@ -189,7 +189,7 @@ func TestRenewalWithoutAReplyToWaitHasAllVotersPolledBeforeItExpires(t *testing.
 		for validity, within := range map[time.Duration]time.Duration{time.Second: minRequeryPause, 20 * time.Second: time.Second} {
 			c.replies.Store(0)
 			began := time.Now()
-			require.NoError(t, m.Confirm(t.Context(), "key", time.Second, validity))
+			require.NoError(t, m.AwaitRenewalVerdict(t.Context(), "key", time.Second, validity))
 			require.Equal(t, within, time.Since(began))
 			require.EqualValues(t, 30, c.replies.Load())
 		}
@@ -234,7 +234,7 @@ func TestRenewalsOfShortLeasesAtManyMastersDoNotDelayEachOther(t *testing.T) {
 				m := c.master()
 				for range 10 {
 					began := time.Now()
-					if assert.NoError(t, m.Confirm(t.Context(), "key", lease, lease/2)) {
+					if assert.NoError(t, m.AwaitRenewalVerdict(t.Context(), "key", lease, lease/2)) {
 						assert.Less(t, time.Since(began), lease/3)
 					}
 					time.Sleep(time.Until(began.Add(lease / 3)))

@@ -9,7 +9,7 @@ import (
 	"github.com/redlatch/redlatch/internal/layout"
 )
 
-func TestBackupIsNoAliasOfASuspectedReplica(t *testing.T) {
+func TestBackupIsNoAliasOfAFailingReplica(t *testing.T) {
 	view := func(by string, down bool) layout.View {
 		p := layout.Peer{ID: "r", Address: first, Announced: first, Down: down}
 		return layout.View{By: by, Claims: []layout.Claim{{Master: "m"}}, Replicas: map[string][]layout.Peer{"m": {p}}}

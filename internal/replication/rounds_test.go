@@ -73,8 +73,8 @@ func promote(m *Master, w *witness) {
 // requireReplaced runs rounds as a grant does, until the master is no longer unbacked.
 func requireReplaced(t *testing.T, m *Master) {
 	t.Helper()
-	verdict := unconfirmed
-	for i := 0; i < 10 && verdict == unconfirmed; i++ {
+	verdict := unbacked
+	for i := 0; i < 10 && verdict == unbacked; i++ {
 		m.runRound()
 		m.mu.Lock()
 		verdict, _ = m.tracker.judge(time.Now(), write{})

@@ -28,14 +28,14 @@ func TestNewsEndTheBackingOfAMaster(t *testing.T) {
 		want state
 	}{
 		"TheSameReplicaIsMissing": {func(tr *tracker) { tr.noteAcks(noon, noon, 1) }, backed},
-		"AFurtherOneIsMissing":    {func(tr *tracker) { tr.noteAcks(noon, noon, 0) }, unconfirmed},
-		"ALinkIsClosed":           {func(tr *tracker) { tr.noteInfo(listing(), 0) }, unconfirmed},
-		"OneIsBackAndMissing":     {func(tr *tracker) { tr.noteInfo(both, 1); tr.noteAcks(noon, noon, 1) }, unconfirmed},
+		"AFurtherOneIsMissing":    {func(tr *tracker) { tr.noteAcks(noon, noon, 0) }, unbacked},
+		"ALinkIsClosed":           {func(tr *tracker) { tr.noteInfo(listing(), 0) }, unbacked},
+		"OneIsBackAndMissing":     {func(tr *tracker) { tr.noteInfo(both, 1); tr.noteAcks(noon, noon, 1) }, unbacked},
 		"TheMasterHasOtherData": {func(tr *tracker) {
 			info := tr.info
 			info.History = "b"
 			tr.noteInfo(info, 0)
-		}, unconfirmed},
+		}, unbacked},
 		"TheVotersNameAnother": {func(tr *tracker) { tr.noteMembership(&Membership{Replaced: true}) }, replaced},
 	} {
 		tr := backedAtNoon()
@@ -50,14 +50,14 @@ func TestRenewalWithoutAnAnswerToItsWaitNeedsNewerVotes(t *testing.T) {
 	tr.noteAcks(noon, noon, 2)
 	// A renewal does not wait for the whole round.
 	tr.renewalRound, tr.grantRound = tr.grantRound, round{}
-	for lease, want := range map[time.Duration]state{time.Minute: unconfirmed, time.Second: backed} {
+	for lease, want := range map[time.Duration]state{time.Minute: unbacked, time.Second: backed} {
 		s, _ := tr.judge(now, write{leaseEnds: now.Add(lease), pendingWait: &evidenceCutoff{now, 1}})
 		require.Equal(t, want, s, lease)
 	}
 }
 
 func TestMasterWithABacklogIsNotAloneBelowVoters(t *testing.T) {
-	require.Equal(t, unconfirmed, written(belowOneSentinel(), listing(), 0).stateAt(noon))
+	require.Equal(t, unbacked, written(belowOneSentinel(), listing(), 0).stateAt(noon))
 	require.Equal(t, alone, written(belowOneSentinel(), layout.Replication{}, 0).stateAt(noon))
 }
 

@@ -49,11 +49,11 @@ func TestHalfOfTheVotersBackAMaster(t *testing.T) {
 		want  state
 	}{
 		"OneOfTwo":         {2, map[string]Vote{"a": {Heard: noon}}, backed},
-		"OneOfThree":       {3, map[string]Vote{"a": {Heard: noon}}, unconfirmed},
-		"ThreeOfSeven":     {7, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Heard: noon}}, unconfirmed},
-		"BeforeTheWrite":   {1, map[string]Vote{"a": {Heard: before}}, unconfirmed},
+		"OneOfThree":       {3, map[string]Vote{"a": {Heard: noon}}, unbacked},
+		"ThreeOfSeven":     {7, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Heard: noon}}, unbacked},
+		"BeforeTheWrite":   {1, map[string]Vote{"a": {Heard: before}}, unbacked},
 		"ThroughAnother":   {3, map[string]Vote{"a": {Heard: noon, Others: others}}, backed},
-		"OwnWordDecides":   {3, map[string]Vote{"a": {Heard: noon, Others: others}, "b": {}}, unconfirmed},
+		"OwnWordDecides":   {3, map[string]Vote{"a": {Heard: noon, Others: others}, "b": {}}, unbacked},
 		"OneIsFailingOver": {3, map[string]Vote{"a": {Heard: noon}, "b": {Heard: noon}, "c": {Failover: true}}, replaced},
 	} {
 		tr := written(Membership{Mode: config.ModeSentinel, Size: c.size, Peers: []layout.Peer{peer(first)}}, listing(), 0)
@@ -64,7 +64,7 @@ func TestHalfOfTheVotersBackAMaster(t *testing.T) {
 		require.Equal(t, c.want, tr.stateAt(noon), name)
 		require.NotEqual(t, backed, tr.stateAt(noon.Add(roundValidity)), "%s: the round is old", name)
 		tr.grantRound.began = noon.Add(voteValidity + 1)
-		require.Equal(t, unconfirmed, tr.stateAt(tr.grantRound.began), "%s: the votes are old", name)
+		require.Equal(t, unbacked, tr.stateAt(tr.grantRound.began), "%s: the votes are old", name)
 	}
 }
 
@@ -82,11 +82,11 @@ func TestOnlyReplicasThatCouldBePromotedMakeAWriteComplete(t *testing.T) {
 		want  state
 	}{
 		"PriorityZeroIsLate":  {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(first, second), complete},
-		"PriorityZeroIsFirst": {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(second, first), unconfirmed},
-		"UnannouncedIsLate":   {config.ModeSentinel, []layout.Peer{peer(first)}, ahead(first, second), unconfirmed},
-		"StrangerInItsPlace":  {config.ModeSentinel, []layout.Peer{peer(first)}, only, unconfirmed},
+		"PriorityZeroIsFirst": {config.ModeSentinel, []layout.Peer{peer(first), never}, ahead(second, first), unbacked},
+		"UnannouncedIsLate":   {config.ModeSentinel, []layout.Peer{peer(first)}, ahead(first, second), unbacked},
+		"StrangerInItsPlace":  {config.ModeSentinel, []layout.Peer{peer(first)}, only, unbacked},
 		"BackupIsLate":        {config.ModeCluster, []layout.Peer{peer(first)}, ahead(first, second), complete},
-		"BackupIsFirst":       {config.ModeCluster, []layout.Peer{peer(first)}, ahead(second, first), unconfirmed},
+		"BackupIsFirst":       {config.ModeCluster, []layout.Peer{peer(first)}, ahead(second, first), unbacked},
 		"NodeHasTwoAddresses": {config.ModeCluster, []layout.Peer{peer(first)}, only, complete},
 		"OffsetIsAlwaysZero":  {config.ModeCluster, nil, listing(layout.Replica{}), complete},
 	} {
@@ -100,18 +100,18 @@ func TestDeletedReplicaIsForgottenOnlyAtABackedMaster(t *testing.T) {
 	r := Membership{Mode: config.ModeSentinel, Size: 1, Peers: []layout.Peer{peer(first), deleted}}
 	tr, late := written(r, listing(layout.Replica{Address: first, Offset: 9}), 1), noon.Add(time.Hour)
 	require.False(t, tr.tryForgetMissing(noon))
-	require.Equal(t, unconfirmed, tr.stateAt(late))
+	require.Equal(t, unbacked, tr.stateAt(late))
 	tr.votes["a"] = Vote{By: "a", Heard: noon, queried: noon}
 	require.True(t, tr.tryForgetMissing(noon))
 	require.Equal(t, complete, tr.stateAt(late), "the sentinels are not needed any more")
 	r.Peers = []layout.Peer{peer(first), peer(second)}
 	tr.noteMembership(&r)
-	require.Equal(t, unconfirmed, tr.stateAt(late), "a sentinel reaches it again")
+	require.Equal(t, unbacked, tr.stateAt(late), "a sentinel reaches it again")
 }
 
 func TestSilentReplicaOfPriorityZeroMakesNoWriteComplete(t *testing.T) {
 	r := Membership{Mode: config.ModeSentinel, Size: 3, Peers: []layout.Peer{{Announced: first, NeverPromoted: true}}}
-	for lag, want := range []state{complete, complete, unconfirmed} {
+	for lag, want := range []state{complete, complete, unbacked} {
 		require.Equal(t, want, written(r, listing(layout.Replica{Address: first, Offset: 9, Lag: lag}), 0).stateAt(noon))
 	}
 }
@@ -124,7 +124,7 @@ func TestFormerAddressOfAReplicaIsNotDemanded(t *testing.T) {
 }
 
 func TestReplicaThatGoesMissingAsAnotherReturnsIsANewDoubt(t *testing.T) {
-	for offset, want := range map[int64]state{5: backed, 20: unconfirmed} {
+	for offset, want := range map[int64]state{5: backed, 20: unbacked} {
 		tr := written(Membership{Size: 1}, listing(layout.Replica{Address: first, Offset: 9}, layout.Replica{Address: second, Offset: 5}), 1)
 		tr.votes["a"] = Vote{By: "a", Heard: noon, queried: noon}
 		next, now := listing(layout.Replica{Address: first, Offset: 10}, layout.Replica{Address: second, Offset: offset}), noon.Add(time.Millisecond)

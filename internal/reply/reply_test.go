@@ -31,7 +31,7 @@ func TestAReplySaysWhetherTheCommandRanAndWhetherTryingAgainHelps(t *testing.T) 
 		"command 'wait' is not supported by this proxy":      {UnknownCommand, false, false},
 		"words that nobody has read before, READONLYish":     {Unknown, false, true},
 	} {
-		got := Said(text)
+		got := Parse(text)
 		require.Equal(t, want.kind, got.Kind, text)
 		require.Equal(t, want.nothing, got.RanNothing(), text)
 		require.Equal(t, want.retryable, got.Retryable(), text)
@@ -47,7 +47,7 @@ func TestARedirectNamesTheAddress(t *testing.T) {
 		"MOVED":                    "",
 		"TRYAGAIN 1 127.0.0.1:7":   "",
 	} {
-		require.Equal(t, want, Said(text).Address(), text)
+		require.Equal(t, want, Parse(text).Address(), text)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestOnlyAServersErrorIsAReply(t *testing.T) {
 	refused := c.Do(t.Context(), c.B().Hget().Key("key").Field("f").Build()).Error()
 	require.Equal(t, WrongType, Of(fmt.Errorf("read the lock: %w", refused)).Kind)
 	for _, err := range []error{nil, rueidis.ErrClosing, c.Do(t.Context(), c.B().Get().Key("none").Build()).Error()} {
-		require.False(t, Of(err).Is(), err)
+		require.False(t, Of(err).IsReply(), err)
 	}
 }
 
@@ -69,6 +69,6 @@ func TestWordsOfAWrongTypeLackTheScriptsDigest(t *testing.T) {
 		words + " script: 2a7b83c5bb94c34b91a901e5a4e4e06907e3971c, on @user_script:1.",
 		"Error running script (call to f_2a7b83c5bb94c34b91a901e5a4e4e06907e3971c): @user_script:1: " + words + " ",
 	} {
-		require.Equal(t, words, Said(text).WrongTypeWords())
+		require.Equal(t, words, Parse(text).WrongTypeText())
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // callSentinels are the errors that describe the outcome of one particular call.
-var conditions = []error{
+var callSentinels = []error{
 	fault.ErrNotAcquired, fault.ErrNotHeld, fault.ErrLost, fault.ErrClosed, fault.ErrUnavailable, fault.ErrRefused,
 	fault.ErrNotReplicated, fault.ErrReentry, fault.ErrWrongType, fault.ErrBadName, fault.ErrPending, fault.ErrNotStarted,
 	fault.ErrUnreleased, fault.ErrBadTicket, fault.ErrTicketSpent, fault.ErrExceedsTotal, fault.ErrWaitExpired,
@@ -33,7 +33,7 @@ func EndOf(ctx context.Context, closed bool) error {
 	if cause == nil || errors.Is(cause, err) {
 		return err
 	}
-	err = fmt.Errorf("%w: %w", err, &foreign{cause})
+	err = fmt.Errorf("%w: %w", err, &foreignCause{cause})
 	if closed && errors.Is(cause, fault.ErrClosed) {
 		return fault.Marked(err, fault.ErrClosed)
 	}
@@ -42,19 +42,19 @@ func EndOf(ctx context.Context, closed bool) error {
 
 // foreignCause wraps the cause of a caller's context, which may be the error of another call. It
 // has no Unwrap, so that errors.Is finds none of callSentinels in the cause.
-type foreign struct{ cause error }
+type foreignCause struct{ cause error }
 
-func (e *foreign) Error() string { return e.cause.Error() }
+func (e *foreignCause) Error() string { return e.cause.Error() }
 
-func (e *foreign) Is(target error) bool {
-	return !slices.Contains(conditions, target) && errors.Is(e.cause, target)
+func (e *foreignCause) Is(target error) bool {
+	return !slices.Contains(callSentinels, target) && errors.Is(e.cause, target)
 }
 
 // As hides the errors that this package would mistake for a server's response to the current call.
-func (e *foreign) As(target any) bool {
+func (e *foreignCause) As(target any) bool {
 	switch target.(type) {
-	case **requestError, **unavailable, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,
-		**replication.UnconfirmedError, **conn.NotSentError, **conn.UnansweredError:
+	case **requestError, **unavailableError, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,
+		**replication.NotReplicatedError, **conn.NotSentError, **conn.UnansweredError:
 		return false
 	default:
 		return errors.As(e.cause, target)

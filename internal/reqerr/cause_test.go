@@ -21,8 +21,8 @@ import (
 func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 	t.Parallel()
 	for name, sibling := range map[string]error{
-		"failed":      reqerr.OfRequest(io.EOF),
-		"unanswered":  reqerr.Describe(reqerr.OfRequest(context.DeadlineExceeded)),
+		"failed":      reqerr.FailedRequest(io.EOF),
+		"unanswered":  reqerr.Describe(reqerr.FailedRequest(context.DeadlineExceeded)),
 		"unconfirmed": replication.ErrRefusalDoubted,
 		"not sent":    &conn.NotSentError{Err: io.EOF},
 		"no channel":  &pubsub.RefusedError{Err: io.EOF},
@@ -32,7 +32,7 @@ func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 		cancel(fmt.Errorf("order: %w", own))
 		err := reqerr.Describe(reqerr.EndOf(ctx, false))
 
-		assert.False(t, reqerr.FromServer(err), name)
+		assert.False(t, reqerr.IsFailedRequest(err), name)
 		assert.False(t, reqerr.Unanswered(err), name)
 		assert.False(t, reqerr.RanNothing(err), name)
 		require.NotErrorIs(t, err, fault.ErrUnavailable, name)

@@ -24,11 +24,11 @@ func (e *requestError) Error() string { return e.err.Error() }
 func (e *requestError) Unwrap() error { return e.err }
 
 // FailedRequest marks err as the failure of one request to a server.
-func OfRequest(err error) error { return &requestError{err} }
+func FailedRequest(err error) error { return &requestError{err} }
 
 // IsFailedRequest reports whether err is the failure of a request, as opposed to the end of a call
 // that its caller has cancelled.
-func FromServer(err error) bool {
+func IsFailedRequest(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -41,52 +41,52 @@ var ErrNoAnswer = conn.ErrNoAnswer
 // unavailableError is the error that a caller gets for a failed request. It matches ErrUnavailable
 // and the server's reply, but never a context's error. The request has contexts of its own, and
 // users would mistake their end for the end of the caller's context.
-type unavailable struct{ err error }
+type unavailableError struct{ err error }
 
-func (e *unavailable) Error() string {
+func (e *unavailableError) Error() string {
 	text := e.err.Error()
 	if fault.IsEndOfContext(e.err) {
-		text = cmp.Or(conn.SilentStep(e.err), ErrNoAnswer).Error()
+		text = cmp.Or(conn.UnansweredDialStep(e.err), ErrNoAnswer).Error()
 	}
 	return fault.ErrUnavailable.Error() + ": " + text
 }
 
-func (e *unavailable) Is(target error) bool {
-	return target == fault.ErrUnavailable || target == fault.ErrRefused && refusedForGood(e.err)
+func (e *unavailableError) Is(target error) bool {
+	return target == fault.ErrUnavailable || target == fault.ErrRefused && isPermanentRefusal(e.err)
 }
 
 // isPermanentRefusal reports whether the server will return the same error until somebody changes
 // the program or the server's settings.
-func refusedForGood(err error) bool {
+func isPermanentRefusal(err error) bool {
 	r := reply.Of(err)
-	return r.Is() && !r.Passing() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
+	return r.IsReply() && !r.MayBeTemporary() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
 }
 
 // DescribeOpenError makes an error of Open match ErrUnavailable and ErrRefused, if the error is a
 // permanent refusal. It returns other errors unchanged.
-func OfOpening(err error) error {
-	if refusedForGood(err) {
-		return fault.Marked(err, &unavailable{err})
+func DescribeOpenError(err error) error {
+	if isPermanentRefusal(err) {
+		return fault.Marked(err, &unavailableError{err})
 	}
 	return err
 }
 
-func (e *unavailable) Unwrap() error {
+func (e *unavailableError) Unwrap() error {
 	if fault.IsEndOfContext(e.err) {
-		return conn.SilentStep(e.err)
+		return conn.UnansweredDialStep(e.err)
 	}
 	return e.err
 }
 
 // Unanswered reports whether a caller's error is about a request whose time ran out before a reply.
 func Unanswered(err error) bool {
-	var failed *unavailable
+	var failed *unavailableError
 	return errors.As(err, &failed) && fault.IsEndOfContext(failed.err)
 }
 
 // RequestTimedOut is like Unanswered, but includes the timeouts of the network.
 func RequestTimedOut(err error) bool {
-	var failed *unavailable
+	var failed *unavailableError
 	return errors.As(err, &failed) && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
 }
 
@@ -115,7 +115,7 @@ func Describe(err error) error {
 		return fmt.Errorf("%w: %w; "+UseSameKind, fault.ErrWrongType, err)
 	case reply.WrongType:
 		return fmt.Errorf("%w: the key exists and holds other data (check it with TYPE): %w; "+ChooseAnotherName,
-			fault.ErrWrongType, fault.Reworded(r.WrongTypeWords(), err))
+			fault.ErrWrongType, fault.Reworded(r.WrongTypeText(), err))
 	case reply.GroupReentry:
 		return fmt.Errorf("%w: %w", fault.ErrReentry, err) // package grouped says which value
 	case reply.CrossSlot:
@@ -126,28 +126,28 @@ func Describe(err error) error {
 	case errors.Is(err, fault.ErrUnavailable): // Describe has seen this error before
 		return err
 	case errors.As(err, new(*pubsub.RefusedError)): // this error has its own advice
-		return &unavailable{err}
+		return &unavailableError{err}
 	case !errors.As(err, &request):
 		return err
 	}
 	switch reply.Of(err).Kind {
 	case reply.Forbidden:
-		return &unavailable{fmt.Errorf("the server's ACL denied the request; "+
+		return &unavailableError{fmt.Errorf("the server's ACL denied the request; "+
 			"grant access to the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
 			"or use the narrower rule there for a tenant: %w", request.err)}
 	case reply.UnknownCommand:
-		return &unavailable{fmt.Errorf("the server lacks a command that locks need; "+
+		return &unavailableError{fmt.Errorf("the server lacks a command that locks need; "+
 			"compare its rename-command lines with the commands in docs/operations.md: %w", request.err)}
 	case reply.ReadOnly:
-		return &unavailable{fmt.Errorf("the server is a replica; if it remains a replica, use its master's address: %w", request.err)}
+		return &unavailableError{fmt.Errorf("the server is a replica; if it remains a replica, use its master's address: %w", request.err)}
 	default:
-		return &unavailable{request.err}
+		return &unavailableError{request.err}
 	}
 }
 
 // AddStringLockAdvice adds advice to the error of a lock's acquisition, if the key may be a lock of
 // another library. Semaphores and latches get no such advice, because their own keys are strings.
-func NameStringLocks(err error) error {
+func AddStringLockAdvice(err error) error {
 	if !errors.Is(err, fault.ErrWrongType) {
 		return err
 	}
@@ -169,7 +169,7 @@ func RanNothing(err error) bool { return conn.NotSent(err) || reply.Of(err).RanN
 
 // KeyHoldsOtherData reports whether err means that the key holds other data or another kind of
 // lock. The owner then holds nothing there.
-func IsOtherThing(err error) bool {
+func KeyHoldsOtherData(err error) bool {
 	kind := reply.Of(err).Kind
 	return kind == reply.WrongType || kind == reply.OtherKind
 }
@@ -177,11 +177,11 @@ func IsOtherThing(err error) bool {
 // Retryable reports whether the same request can succeed later. The result is false for a permanent
 // refusal, such as a wrong type, a missing permission, a wrong password or an unknown command.
 func Retryable(err error) bool {
-	if !FromServer(err) || errors.Is(err, rueidis.ErrClosing) {
+	if !IsFailedRequest(err) || errors.Is(err, rueidis.ErrClosing) {
 		return false
 	}
 	r := reply.Of(err)
-	return !r.Is() || r.Retryable() || conn.LoginMayChange(err)
+	return !r.IsReply() || r.Retryable() || conn.LoginMayChange(err)
 }
 
 // ConnectionBroke reports whether a request failed because an established connection broke, or
@@ -191,13 +191,13 @@ func ConnectionBroke(err error) bool {
 	if replication.AwaitsReplicas(err) {
 		return replication.FailingOver(err)
 	}
-	return Retryable(err) && conn.Broke(err)
+	return Retryable(err) && conn.IsBrokenConn(err)
 }
 
 // WithOutage combines end, the reason why a call has stopped, with the outage that kept the call
 // from acquiring the lock. If the server did not answer until the wait limit, the error is not
 // ErrNotAcquired: the lock may have been free.
-func EndedBecauseOf(end, outage error) error {
+func WithOutage(end, outage error) error {
 	switch {
 	case end == nil || outage == nil:
 		return end
@@ -211,10 +211,10 @@ func EndedBecauseOf(end, outage error) error {
 }
 
 // ErrLate means that a grant arrived after its validity had already expired.
-var ErrLate error = &unavailable{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
+var ErrLate error = &unavailableError{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
 
 // UnconfirmedRelease returns the error for a release that failed with err, and may not have reached
 // the server.
-func Unconfirmed(err error) error {
+func UnconfirmedRelease(err error) error {
 	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", Describe(err))
 }

@@ -15,7 +15,7 @@ func (r *Resource) IsDown(err error) bool {
 	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
 		return false
 	}
-	refused := errors.Is(err, fault.ErrNotReplicated) || (errors.Is(err, fault.ErrUnavailable) && !isDelay(err))
+	refused := errors.Is(err, fault.ErrNotReplicated) || (errors.Is(err, fault.ErrUnavailable) && !isLateReply(err))
 	if refused || !r.Session.isConnected() {
 		return true
 	}
@@ -25,7 +25,7 @@ func (r *Resource) IsDown(err error) bool {
 
 // isLateReply reports whether err only says that a reply has not come in time. That includes
 // net.ErrClosed, which means that the client itself has closed the connection.
-func isDelay(err error) bool {
+func isLateReply(err error) bool {
 	return reqerr.RequestTimedOut(err) || errors.Is(err, reqerr.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
 		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrLate) || errors.Is(err, net.ErrClosed)
 }
@@ -35,13 +35,13 @@ func (s *Session) Overloaded(key string) bool {
 	master := s.Servers.Master(key)
 	s.overloads.mu.Lock()
 	defer s.overloads.mu.Unlock()
-	return s.overloads.open[master] != nil
+	return s.overloads.byMaster[master] != nil
 }
 
 // ExpectsNoSendDelay reports whether the client expects to send a request for the resource at once:
 // it knows the master, and calls neither wait for that master's credits nor have lately waited
 // long.
-func (r *Resource) SeemsPrompt() bool {
+func (r *Resource) ExpectsNoSendDelay() bool {
 	s := r.Session
 	if !s.isConnected() {
 		return false

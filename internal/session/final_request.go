@@ -12,7 +12,7 @@ func (s *Session) AfterCallLocked(timeout time.Duration, request func(ctx contex
 	if s.Life.Err() != nil {
 		return
 	}
-	s.calls++
+	s.callsInFlight++
 	s.GoLocked(func() {
 		ctx, cancel := context.WithTimeout(s.Life, timeout)
 		defer cancel()

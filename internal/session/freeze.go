@@ -9,7 +9,7 @@ import (
 // so long that requests to a healthy server can time out. Serverless platforms freeze a process
 // between two invocations. The context of work is cancelled when the process resumes after a
 // freeze, and when work has returned.
-func (s *Session) runAwake(work func(context.Context)) (frozen bool) {
+func (s *Session) runDetectingFreeze(work func(context.Context)) (frozen bool) {
 	ctx, cancel := context.WithCancel(s.Life)
 	limit := min(s.Config.Timeout, s.Config.ConnectTimeout) / 3
 	result := make(chan bool)

@@ -11,7 +11,7 @@ import (
 // ExplainVanishedHold takes the error for a hold that has vanished from Redis, and adds the likely
 // causes: a flush whose check of the holds may still be running, and a master that evicts keys.
 // Without such a cause it returns loss unchanged.
-func (s *Session) ExplainGone(loss error) error {
+func (s *Session) ExplainVanishedHold(loss error) error {
 	flushedLately := func(n *topology.Node) bool {
 		return time.Since(n.Server.LastFlush()) < flushCheckInterval+s.Config.Timeout
 	}

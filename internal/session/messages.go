@@ -13,7 +13,7 @@ const refusedMessagesEvery = 10 * time.Minute
 
 // effectsWithoutMessages tells the log's reader what happens if the ACL allows the user no Pub/Sub
 // channels.
-const withoutMessages = "so this user's waiters poll, other users' Go waiters wake up seconds late, " +
+const effectsWithoutMessages = "so this user's waiters poll, other users' Go waiters wake up seconds late, " +
 	"Java waiters are not notified, and calls cannot wait for a fair lock"
 
 // NoteRefusedMessage records that the server has refused to publish a message about a key, and
@@ -24,7 +24,7 @@ func (s *Session) NoteRefusedMessage(key string) (rule string) {
 	rule = reply.MessagesRule(config.ChannelPrefix, s.Servers.Sharded(key))
 	now, due := s.Now(), s.nextMessageWarning.Load()
 	if int64(now) >= due && s.nextMessageWarning.CompareAndSwap(due, int64(now.Add(refusedMessagesEvery))) {
-		s.Log.Warn("the server refused to notify the waiters, "+withoutMessages, "key", key, "grant", rule)
+		s.Log.Warn("the server refused to notify the waiters, "+effectsWithoutMessages, "key", key, "grant", rule)
 	}
 	return rule
 }

@@ -23,7 +23,7 @@ const (
 	// recoveryPeriod is how long a server must work without a failure before its outage is logged as
 	// over. The delay merges intermittent failures into one outage. It also gives the client time to
 	// find out which holds were lost, because the log line states their number.
-	overAfter = 2 * time.Second
+	recoveryPeriod = 2 * time.Second
 
 	outageGoesOn = "an outage goes on"
 	// noMaster replaces the server's address in the outage of keys that have no known master.
@@ -34,12 +34,12 @@ const (
 // logs when the outage begins, a summary at intervals, and when the outage is over. Its methods
 // never block, and may be called with the client's mutex held.
 type Outages struct {
-	session *Session
-	begun   chan struct{} // wakes watchMasters when an outage or an overload begins; capacity one
-	anyOpen atomic.Bool   // true if byAddress is not empty; lets successful requests skip mu
+	session   *Session
+	reviewNow chan struct{} // wakes watchMasters when an outage or an overload begins; capacity one
+	anyOutage atomic.Bool   // true if byAddress is not empty; lets successful requests skip mu
 
-	mu   sync.Mutex
-	open map[string]*outage // the current outages by server address; guarded by mu
+	mu        sync.Mutex
+	byAddress map[string]*outage // the current outages by server address; guarded by mu
 }
 
 type outageState uint8
@@ -52,15 +52,15 @@ const (
 
 // outage records the current outage of one server. Its instants come from Session.Now.
 type outage struct {
-	state     outageState
-	since     clock.Instant // when the outage entered its current state
-	began     clock.Instant // when the first failure was recorded
-	logged    clock.Instant // when the outage was last logged
-	err       error         // the latest failure; nil if nothing has failed since the last summary
-	key       string        // the Redis key of the latest failed request
-	unrenewed []string      // the kinds ("locks", "permits") whose failed renewal was already logged
-	failed    int           // number of failed attempts to acquire
-	lost      int           // number of holds lost during the outage
+	state          outageState
+	since          clock.Instant // when the outage entered its current state
+	began          clock.Instant // when the first failure was recorded
+	logged         clock.Instant // when the outage was last logged
+	err            error         // the latest failure; nil if nothing has failed since the last summary
+	key            string        // the Redis key of the latest failed request
+	warnedKinds    []string      // the kinds ("locks", "permits") whose failed renewal was already logged
+	failedAttempts int           // number of failed attempts to acquire
+	lostHolds      int           // number of holds lost during the outage
 }
 
 func (o *outage) enter(state outageState, now clock.Instant) {
@@ -103,8 +103,8 @@ func (a *Outages) RecordOverdue(key, what string, overdue int, err error) {
 }
 
 func (a *Outages) warnUnrenewedLocked(o *outage, what string, failed int) {
-	if !slices.Contains(o.unrenewed, what) {
-		o.unrenewed = append(o.unrenewed, what)
+	if !slices.Contains(o.warnedKinds, what) {
+		o.warnedKinds = append(o.warnedKinds, what)
 		a.session.Log.Warn(what+" could not be renewed; retrying until their leases expire",
 			what, failed, "error", o.err)
 	}
@@ -134,7 +134,7 @@ func (a *Outages) recordAttempt(key string, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	o := a.requestFailedLocked(key, err)
-	o.failed++
+	o.failedAttempts++
 }
 
 // requestFailedLocked records a failed request in the outage of key's master, and returns that
@@ -143,7 +143,7 @@ func (a *Outages) requestFailedLocked(key string, err error) *outage {
 	n := a.session.Servers.Master(key)
 	o := a.failedLocked(addressOf(n), err)
 	o.key = key
-	replied := reply.Of(err).Is() || errors.Is(err, fault.ErrNotReplicated)
+	replied := reply.Of(err).IsReply() || errors.Is(err, fault.ErrNotReplicated)
 	if n != nil && !replied && o.state != outageUnreachable {
 		n.Server.RequestProbe()
 	}
@@ -153,15 +153,15 @@ func (a *Outages) requestFailedLocked(key string, err error) *outage {
 // failedLocked records err in the outage of the server at address, and returns that outage. If the
 // server has no outage yet, failedLocked creates the outage and logs its beginning.
 func (a *Outages) failedLocked(address string, err error) *outage {
-	o := a.open[address]
+	o := a.byAddress[address]
 	now := a.session.Now()
 	err = reqerr.Describe(err)
 	if o == nil {
 		o = &outage{began: now, since: now, logged: now}
-		a.open[address] = o
-		a.anyOpen.Store(true)
+		a.byAddress[address] = o
+		a.anyOutage.Store(true)
 		a.session.Log.Warn("an outage has begun", "server", address, "error", err)
-		chans.Notify(a.begun)
+		chans.Notify(a.reviewNow)
 	}
 	o.err = err
 	if o.state == outageRecovering {
@@ -173,7 +173,7 @@ func (a *Outages) failedLocked(address string, err error) *outage {
 // recordSuccess records a successful request. If the master of key has an outage, the outage moves
 // towards outageRecovering.
 func (a *Outages) recordSuccess(key string) {
-	a.ifOpen(key, func(n *topology.Node, o *outage) {
+	a.updateOutage(key, func(n *topology.Node, o *outage) {
 		if o.state == outageUnreachable {
 			// Leave the change of state to watchMaster, and wake it. When watchMaster finds that an
 			// unreachable master is back, it also verifies the holds on that master.
@@ -188,19 +188,19 @@ func (a *Outages) recordSuccess(key string) {
 // if cause is not fault.ErrLost, or if the master has no outage.
 func (a *Outages) RecordLoss(key string, cause error) {
 	if errors.Is(cause, fault.ErrLost) {
-		a.ifOpen(key, func(_ *topology.Node, o *outage) { o.lost++ })
+		a.updateOutage(key, func(_ *topology.Node, o *outage) { o.lostHolds++ })
 	}
 }
 
 // updateOutage calls updateLocked, with a.mu held, if the master of key has an outage.
-func (a *Outages) ifOpen(key string, updateLocked func(*topology.Node, *outage)) {
-	if !a.anyOpen.Load() {
+func (a *Outages) updateOutage(key string, updateLocked func(*topology.Node, *outage)) {
+	if !a.anyOutage.Load() {
 		return
 	}
 	n := a.session.Servers.Master(key)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if o := a.open[addressOf(n)]; o != nil {
+	if o := a.byAddress[addressOf(n)]; o != nil {
 		updateLocked(n, o)
 	}
 }
@@ -210,7 +210,7 @@ func (a *Outages) ifOpen(key string, updateLocked func(*topology.Node, *outage))
 func (a *Outages) recordProbe(n *topology.Node, err error) (cameBack bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch o := a.open[n.Address()]; {
+	switch o := a.byAddress[n.Address()]; {
 	case err != nil:
 		a.failedLocked(n.Address(), err).enter(outageUnreachable, a.session.Now())
 	case o != nil && o.state == outageUnreachable:
@@ -225,7 +225,7 @@ func (a *Outages) recordProbe(n *topology.Node, err error) (cameBack bool) {
 func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for address, o := range a.open {
+	for address, o := range a.byAddress {
 		if o.state == outageUnreachable && a.session.Now().Sub(o.since) >= atLeast {
 			addresses = append(addresses, address)
 		}
@@ -241,27 +241,27 @@ func (a *Outages) review() (remaining bool) {
 	defer a.mu.Unlock()
 	s := a.session
 	now := s.Now()
-	for address, o := range a.open {
-		replaced := a.replaced(address, o)
+	for address, o := range a.byAddress {
+		replaced := a.masterReplaced(address, o)
 		if replaced {
 			o.enter(outageRecovering, now)
 		}
 		switch {
-		case o.state == outageRecovering && now.Sub(o.since) >= overAfter:
+		case o.state == outageRecovering && now.Sub(o.since) >= recoveryPeriod:
 			s.Log.Info("an outage is over", append(o.logAttrs(address, o.since), "replaced", replaced)...)
-			delete(a.open, address)
+			delete(a.byAddress, address)
 		case o.err != nil && now.Sub(o.logged) >= summaryEvery:
 			s.Log.Warn(outageGoesOn, append(o.logAttrs(address, now), "error", o.err)...)
 			o.logged = now
 			o.err = nil
 		}
 	}
-	a.anyOpen.Store(len(a.open) > 0)
-	return len(a.open) > 0
+	a.anyOutage.Store(len(a.byAddress) > 0)
+	return len(a.byAddress) > 0
 }
 
 // masterReplaced reports whether a different master now serves the keys that the outage affected.
-func (a *Outages) replaced(address string, o *outage) bool {
+func (a *Outages) masterReplaced(address string, o *outage) bool {
 	servers := a.session.Servers
 	if address == noMaster {
 		return servers.Master(o.key) != nil
@@ -271,5 +271,5 @@ func (a *Outages) replaced(address string, o *outage) bool {
 
 func (o *outage) logAttrs(address string, until clock.Instant) []any {
 	lasted := until.Sub(o.began).Round(time.Millisecond)
-	return []any{"server", address, "lasted", lasted, "lost_holds", o.lost, "failed_attempts", o.failed}
+	return []any{"server", address, "lasted", lasted, "lost_holds", o.lostHolds, "failed_attempts", o.failedAttempts}
 }

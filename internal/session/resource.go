@@ -17,10 +17,10 @@ type Resource struct {
 	Name    string   // the name as the user gave it
 	Key     string   // the Redis key: Name after the configured name mapper was applied
 
-	invalid     error  // the error that every call returns; nil if the resource is valid
-	HashSlot    uint16 // the cluster hash slot of Key
-	clusterOnly bool   // true if invalid applies only when the servers are a cluster
-	warns       bool   // true to log a name that works here but would be invalid on a cluster
+	invalid             error  // the error that every call returns; nil if the resource is valid
+	HashSlot            uint16 // the cluster hash slot of Key
+	clusterOnly         bool   // true if invalid applies only when the servers are a cluster
+	warnsOfClusterError bool   // true to log a name that works here but would be invalid on a cluster
 }
 
 // Naming holds the options of NewResource, which differ between the kinds of resources.
@@ -32,7 +32,7 @@ type Naming struct {
 // NewResource maps name to its Redis key and validates it. If s is nil, every call on the resource
 // fails with fault.ErrClosed.
 func NewResource(s *Session, name string, naming Naming) Resource {
-	r := Resource{Session: s, Name: name, warns: naming.Warn}
+	r := Resource{Session: s, Name: name, warnsOfClusterError: naming.Warn}
 	if s == nil {
 		r.invalid = fmt.Errorf("%w: it was created without a client; pass the client returned by redlatch.Open", fault.ErrClosed)
 		return r
@@ -96,7 +96,7 @@ func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
 	if s.Servers.Clustered() {
 		return r.invalid
 	}
-	if r.warns {
+	if r.warnsOfClusterError {
 		s.unsafeNameWarning.Do(func() {
 			s.Log.Warn("a lock's name works on this server but would not work on a cluster; other such names are not logged",
 				"error", r.invalid)

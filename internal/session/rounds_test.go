@@ -16,7 +16,7 @@ func slowRounds() *Rounds {
 	r := NewRounds()
 	<-r.Due.C
 	for range 20 {
-		r.Again(false)
+		r.ScheduleNext(false)
 	}
 	return r
 }

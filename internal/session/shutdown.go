@@ -39,11 +39,11 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	cleanedUp := s.awaitCleanUp(ctx)
 	switch {
 	case !drained || (gaveUp && !cleanedUp):
-		return withLockNames(left.abandoned(s.ContextErr(ctx)), held)
+		return withLockNames(left.incompleteDrainError(s.ContextErr(ctx)), held)
 	case gaveUp && s.finalCounts.InDoubt > 0:
 		// Make the error match context.DeadlineExceeded although the deadline may not have passed.
 		// Programs test for that error to recognise an incomplete drain.
-		return s.finalCounts.abandoned(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
+		return s.finalCounts.incompleteDrainError(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
 	default:
 		return nil
 	}
@@ -55,7 +55,7 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 // not, if a master stays unreachable and whatever they wrote will expire in Redis anyway. cleanUp
 // still gives these requests one command timeout.
 func (s *Session) drainedLocked(left Counts, mayGiveUp bool) bool {
-	if left.Holds+s.calls != 0 {
+	if left.Holds+s.callsInFlight != 0 {
 		return false
 	}
 	if left.InDoubt == 0 {
@@ -79,7 +79,7 @@ func (s *Session) masterIsGoneLocked() bool {
 
 // incompleteDrainError returns the error of an incomplete drain, which wraps cause and states the
 // counts.
-func (c Counts) abandoned(cause error) error {
+func (c Counts) incompleteDrainError(cause error) error {
 	count := func(n int, noun string) string {
 		if n != 1 {
 			noun += "s"
@@ -92,16 +92,16 @@ func (c Counts) abandoned(cause error) error {
 
 // withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come
 // first, because they most likely lack an Unlock.
-func withLockNames(err error, held []Live) error {
+func withLockNames(err error, held []LiveHold) error {
 	const maxNames = 3
 	if len(held) == 0 {
 		return err
 	}
 	var names []string
 	for len(held) > 0 && len(names) < maxNames {
-		oldest := slices.MinFunc(held, func(a, b Live) int { return a.Since.Compare(b.Since) }).Name
+		oldest := slices.MinFunc(held, func(a, b LiveHold) int { return a.Since.Compare(b.Since) }).Name
 		names = append(names, strconv.Quote(clip.Text(oldest)))
-		held = slices.DeleteFunc(held, func(h Live) bool { return h.Name == oldest })
+		held = slices.DeleteFunc(held, func(h LiveHold) bool { return h.Name == oldest })
 	}
 	list := strings.Join(names, ", ")
 	if len(held) > 0 {
@@ -114,12 +114,12 @@ func withLockNames(err error, held []Live) error {
 // after ctx is done.
 func (s *Session) awaitCleanUp(ctx context.Context) (finished bool) {
 	select {
-	case <-s.done:
+	case <-s.cleanUpDone:
 		return true
 	case <-ctx.Done():
 	}
 	select {
-	case <-s.done:
+	case <-s.cleanUpDone:
 		return true
 	case <-time.After(CancelGrace):
 		return false
@@ -131,7 +131,7 @@ func (s *Session) awaitCleanUp(ctx context.Context) (finished bool) {
 // StopGrace. Close blocks until the client's goroutines have returned, and can be called again.
 func (s *Session) Close() {
 	s.beginToClose()
-	<-s.done
+	<-s.cleanUpDone
 }
 
 // beginToClose advances the state to Closed, cancels all holds, and starts cleanUp in the
@@ -156,11 +156,11 @@ func (s *Session) beginToClose() {
 // Redis, such as a lock that was granted too late or an entry in a fair queue. Finally, cleanUp
 // stops the goroutines and closes the connections.
 func (s *Session) cleanUp() {
-	defer close(s.done)
+	defer close(s.cleanUpDone)
 	s.awaitWork()
 	ctx, cancel := context.WithTimeout(s.Life, s.Config.Timeout)
 	defer cancel()
-	s.waitUntil(ctx, func() bool { return s.calls+s.countsLocked().InDoubt == 0 })
+	s.waitUntil(ctx, func() bool { return s.callsInFlight+s.countsLocked().InDoubt == 0 })
 	// Cancel Life under the mutex, so that GoLocked can't add a goroutine during workers.Wait.
 	s.Mu.Lock()
 	s.finalCounts = s.countsLocked()

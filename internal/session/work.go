@@ -15,7 +15,7 @@ const StopGrace = time.Second
 // only for these functions, because for any other hold an Unlock may never come. A multi-lock's
 // call can count too, because it releases its members when it fails.
 func (s *Session) CountWork(delta int) {
-	running := s.working.Add(int64(delta))
+	running := s.runningWork.Add(int64(delta))
 	if running == 0 && s.isClosed() {
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
@@ -33,5 +33,5 @@ func (s *Session) InStopGraceLocked() bool {
 func (s *Session) awaitWork() {
 	grace, cancel := context.WithTimeout(s.Life, StopGrace)
 	defer cancel()
-	s.waitUntil(grace, func() bool { return s.working.Load() == 0 })
+	s.waitUntil(grace, func() bool { return s.runningWork.Load() == 0 })
 }

@@ -15,7 +15,7 @@ import (
 const stored = "rl1.AnBEZyEbDE9enTosjn9qW02_________1gAAAaMYXFAAb3JkZXI6MTAwMfENOHw"
 
 var example = ticket.Ticket{
-	Kind: "fenced", Key: "order:1001", Ends: time.UnixMilli(1_800_000_000_000),
+	Kind: "fenced", Key: "order:1001", LeaseEnd: time.UnixMilli(1_800_000_000_000),
 	ID: uuid.MustParse("70446721-1b0c-4f5e-9d3a-2c8e7f6a5b4d"), Number: -1<<62 - 42,
 }
 

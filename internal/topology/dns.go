@@ -12,7 +12,7 @@ import (
 
 // secondLookupDelay is the delay before a second DNS lookup verifies that a host name has moved. A
 // single wrong DNS reply must not make the client switch servers.
-const confirmLookupDelay = time.Second
+const secondLookupDelay = time.Second
 
 // hostName returns the host name in the node's address, or "" for an IP address or a Unix socket.
 func (n *Node) hostName() string {
@@ -99,7 +99,7 @@ func (m *addressMonitor) watchName() {
 			}
 			warned = err != nil
 		case watch.left:
-			pause = min(pause, confirmLookupDelay)
+			pause = min(pause, secondLookupDelay)
 		default:
 			warned = false
 		}

@@ -88,7 +88,7 @@ func (n *Node) noteFlushSupport(link *conn.Conn, err error) {
 		n.flushes.agreedOn.Store(link)
 		t.flushSupport.Store(flushesAnnounced)
 		if n.flushes.postponed.Swap(false) { // nobody has announced a flush during the delay
-			n.Server.SuspectFlush()
+			n.Server.NotePossibleFlush()
 		}
 	case n.Server.Life().Err() == nil:
 		n.flushes.noteFailure()

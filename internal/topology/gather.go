@@ -66,7 +66,7 @@ func gather[T any](
 			timer.Reset(gracePeriod)
 		case <-ctx.Done():
 			for i, n := range nodes {
-				if err := n.Server.NotSent(ctx.Err()); !heard[i] && conn.SilentStep(err) != nil {
+				if err := n.Server.NotSent(ctx.Err()); !heard[i] && conn.UnansweredDialStep(err) != nil {
 					failures[i] = err
 				}
 			}

@@ -36,7 +36,7 @@ func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
-	results, err := n.Server.AskAside(ctx, commands...)
+	results, err := n.Server.QueryOnSynchronous(ctx, commands...)
 	if err != nil || ctx.Err() != nil {
 		return r, false
 	}

@@ -21,7 +21,7 @@ func (t *Topology) readMemory(ctx context.Context, n *Node) (layout.Info, error)
 	}
 	text, err := infoText(results[0])
 	switch info := layout.Info(text); {
-	case conn.Broke(err):
+	case conn.IsBrokenConn(err):
 		n.memory.noteFailure()
 	case err != nil:
 	case info.TellsEvictionPolicy():

@@ -80,7 +80,7 @@ func retryIfBroken[T any](ctx context.Context, n *Node, query func(context.Conte
 	began := time.Now()
 	result, err := query(ctx, n)
 	switch {
-	case conn.Broke(err):
+	case conn.IsBrokenConn(err):
 		return query(ctx, n)
 	case conn.ClosedByServer(err):
 		// After a failed dial, package conn refuses to dial again for as long as that dial took,

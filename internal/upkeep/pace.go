@@ -36,12 +36,12 @@ const (
 type Pace struct {
 	session *session.Session
 	size    float64 // the current limit
-	most    int     // the limit until a slow failure, and its upper bound
+	maxSize int     // the limit until a slow failure, and its upper bound
 }
 
 // NewPace returns a Pace that allows maxSize clean-ups at a time, until a slow failure.
 func NewPace(s *session.Session, maxSize int) Pace {
-	return Pace{session: s, size: float64(maxSize), most: maxSize}
+	return Pace{session: s, size: float64(maxSize), maxSize: maxSize}
 }
 
 // SizeLocked returns how many clean-ups may be in flight.
@@ -52,9 +52,9 @@ func NewPace(s *session.Session, maxSize int) Pace {
 func (p *Pace) SizeLocked() int {
 	switch p.session.StateLocked() {
 	case session.Closed:
-		return p.most
+		return p.maxSize
 	case session.Draining:
-		return min(max(int(p.size), smallestDrainPace), p.most)
+		return min(max(int(p.size), smallestDrainPace), p.maxSize)
 	default:
 		return int(p.size)
 	}
@@ -66,7 +66,7 @@ func (p *Pace) SizeLocked() int {
 func (p *Pace) RestartLocked() { p.size = min(p.size, burstPace) }
 
 // ReducedLocked reports whether fewer clean-ups than usual may be in flight.
-func (p *Pace) ReducedLocked() bool { return p.SizeLocked() < p.most }
+func (p *Pace) ReducedLocked() bool { return p.SizeLocked() < p.maxSize }
 
 // CleanUps describes clean-ups that were started together, and have returned.
 type CleanUps struct {
@@ -100,14 +100,14 @@ func (p *Pace) RecordLocked(c CleanUps) {
 	if p.session.StateLocked() == session.Draining { // Drain has little time, so slow successes count fully
 		p.size = float64(p.SizeLocked() + c.Succeeded)
 	} else {
-		p.size += float64(c.Succeeded) * p.step(c.Took)
+		p.size += float64(c.Succeeded) * p.growthStep(c.Took)
 	}
-	p.size = min(p.size, float64(p.most))
+	p.size = min(p.size, float64(p.maxSize))
 }
 
 // growthStep returns how much one success adds to the limit. A slow success must not lower the
 // limit, or a client with a slow network would keep a small limit forever.
-func (p *Pace) step(took time.Duration) float64 {
+func (p *Pace) growthStep(took time.Duration) float64 {
 	timeout := p.session.Config.Timeout
 	quickSuccess := timeout / 6
 	switch {

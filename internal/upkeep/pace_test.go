@@ -45,8 +45,8 @@ func TestOnlyCleanUpsThatWereSentCountAsFailed(t *testing.T) {
 	t.Parallel()
 	var result CleanUps
 	for _, err := range []error{
-		nil, reqerr.OfRequest(context.DeadlineExceeded),
-		reqerr.OfRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), reqerr.OfRequest(conn.ErrNoMaster),
+		nil, reqerr.FailedRequest(context.DeadlineExceeded),
+		reqerr.FailedRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), reqerr.FailedRequest(conn.ErrNoMaster),
 	} {
 		result.Add(err)
 	}

@@ -19,26 +19,26 @@ import (
 const SlowReply = time.Second
 
 // errNoReply is the outage that a call reports when Redis has not replied in time.
-var errNoReply = reqerr.OfRequest(reqerr.ErrNoAnswer)
+var errNoReply = reqerr.FailedRequest(reqerr.ErrNoAnswer)
 
 // evidence records what the waiters of a queue last learned about their lock. The zero value means
 // that they know nothing yet. The client's mutex guards it.
 type evidence struct {
 	// latestErr is fault.ErrNotAcquired if another owner has the lock, the error of the latest request
 	// if that request failed, or nil if nothing is known.
-	last error
+	latestErr error
 	// takenAt is when another owner was last seen to have the lock.
 	takenAt clock.Instant
 	// retryUnanswered is true if a call's time has run out during a retry since takenAt. The lock may
 	// have become free, so the other owner no longer counts for calls that began after takenAt.
-	unanswered bool
+	retryUnanswered bool
 	// changed is closed by the next call of set. It is nil while no waiter waits for evidence.
 	changed chan struct{}
 }
 
 // set replaces the evidence, and wakes the waiters that sleep in awaitEvidence.
 func (e *evidence) set(last error) {
-	e.last = last
+	e.latestErr = last
 	if e.changed != nil {
 		close(e.changed)
 		e.changed = nil
@@ -48,12 +48,12 @@ func (e *evidence) set(last error) {
 // setTaken records that another owner has the lock now.
 func (e *evidence) setTaken(now clock.Instant) {
 	e.takenAt = now
-	e.unanswered = false
+	e.retryUnanswered = false
 	e.set(fault.ErrNotAcquired)
 }
 
 // lockIsTaken reports whether the evidence shows that another owner has the lock.
-func (e *evidence) taken() bool { return errors.Is(e.last, fault.ErrNotAcquired) }
+func (e *evidence) lockIsTaken() bool { return errors.Is(e.latestErr, fault.ErrNotAcquired) }
 
 // concernsOneOwner reports whether err is an error reply that applies only to the calling owner: a
 // grouped lock's rejection of a re-entry. Such an error is no outage, and says nothing about other
@@ -68,10 +68,10 @@ func (w *Waiter[C]) beginRetry() {
 	w.retrying = true
 	w.noteScoutAsksLocked()
 	w.queue.noteValueAsked(w.attemptBegan)
-	taken := w.queue.evidence.taken()
+	taken := w.queue.evidence.lockIsTaken()
 	w.session.Mu.Unlock()
 	if taken {
-		ContentionOf(w.caller).Note()
+		ContentionOf(w.caller).NoteOtherOwner()
 	}
 }
 
@@ -95,7 +95,7 @@ func (w *Waiter[C]) sharesEvidenceLocked() bool {
 		return false // The owner that the other waiters have met may be the owner of this call.
 	}
 	e := &w.queue.evidence
-	return e.taken() && e.takenAt >= w.began && w.retrying && !w.replyIsSlowLocked()
+	return e.lockIsTaken() && e.takenAt >= w.began && w.retrying && !w.replyIsSlowLocked()
 }
 
 // recordEvidence updates the queue's evidence with the outcome of an attempt. cutShort is true if
@@ -103,7 +103,7 @@ func (w *Waiter[C]) sharesEvidenceLocked() bool {
 // is no outage, unless its reply was already slow.
 func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	timeIsOver := w.Requests.Err() != nil
-	serverFailed := (reqerr.FromServer(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, reqerr.ErrLate)
+	serverFailed := (reqerr.IsFailedRequest(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, reqerr.ErrLate)
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	q := w.queue
@@ -112,8 +112,8 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	case o.Result == Busy:
 		w.recordRefusalLocked(o.Sent)
 	case o.Result == Throttled:
-		if q.first == w && !q.evidence.taken() {
-			q.evidence.set(w.session.NoCredit(w.params.Key.Name))
+		if q.first == w && !q.evidence.lockIsTaken() {
+			q.evidence.set(w.session.NoCreditError(w.params.Key.Name))
 		}
 		return cutShort // The retry goes on: it is still waiting to be sent.
 	case serverFailed && q.first == w:
@@ -121,8 +121,8 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	}
 	if serverFailed && !timeIsOver {
 		w.queues.valueFailedLocked(q)
-		w.alarmFollowersLocked()
-		w.leaveReadersLocked() // No reader must wait for w's back-off. w joins again at its next refusal.
+		w.notifyFollowersLocked()
+		w.leaveHeldBackReadersLocked() // No reader must wait for w's back-off. w joins again at its next refusal.
 	}
 	w.retrying = false
 	return cutShort
@@ -132,7 +132,7 @@ func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 func (w *Waiter[C]) recordFailureLocked(err error, cutShort bool) {
 	q := w.queue
 	if cutShort && !w.replyIsSlowLocked() {
-		q.evidence.unanswered = true
+		q.evidence.retryUnanswered = true
 		return
 	}
 	q.evidence.set(err)
@@ -146,7 +146,7 @@ func (w *Waiter[C]) recordRefusalLocked(sent clock.Instant) {
 	e := &w.queue.evidence
 	if !w.behindOrphan() {
 		e.setTaken(now)
-	} else if !e.taken() {
+	} else if !e.lockIsTaken() {
 		// Redis has replied, so any outage is over. But the refusal does not prove that another owner
 		// has the lock: a grant left by a failed call of this client may have caused it.
 		e.set(nil)
@@ -163,16 +163,16 @@ func (w *Waiter[C]) readEvidence() (pending <-chan struct{}, outage error) {
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	switch e := &w.queue.evidence; {
-	case e.taken() && w.queue.first.lacksReplyLocked():
+	case e.lockIsTaken() && w.queue.first.lacksReplyLocked():
 		return nil, errNoReply
-	case e.last == nil, e.taken() && e.unanswered && e.takenAt < w.began:
+	case e.latestErr == nil, e.lockIsTaken() && e.retryUnanswered && e.takenAt < w.began:
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
 		return e.changed, nil
-	case e.taken():
+	case e.lockIsTaken():
 		return nil, nil
 	default:
-		return nil, e.last
+		return nil, e.latestErr
 	}
 }

@@ -42,7 +42,7 @@ func TestWhichAttemptThatIsCutOffMeansBusy(t *testing.T) {
 				cutOff.beginRetry()
 			}
 			<-cutOff.Requests.Done()
-			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(reqerr.OfRequest(context.DeadlineExceeded))), name)
+			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(reqerr.FailedRequest(context.DeadlineExceeded))), name)
 			_, outage := cutOff.readEvidence()
 			require.Equal(t, c.busy, outage == nil, name)
 		})
@@ -63,7 +63,7 @@ func TestRefusalBeforeACallDoesNotExcuseItsAttempt(t *testing.T) {
 		refused.Leave(nil)
 		cutOff.beginRetry()
 		<-cutOff.Requests.Done()
-		require.False(t, cutOff.recordEvidence(Failure(reqerr.OfRequest(context.DeadlineExceeded))))
+		require.False(t, cutOff.recordEvidence(Failure(reqerr.FailedRequest(context.DeadlineExceeded))))
 		require.ErrorIs(t, cutOff.withOutage(context.DeadlineExceeded), fault.ErrUnavailable)
 	})
 }

@@ -15,7 +15,7 @@ import (
 // caller works under it. So such a refusal is no evidence of another owner.
 
 // errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
-var errOrphan = reqerr.OfRequest(fault.Marked(
+var errOrphan = reqerr.FailedRequest(fault.Marked(
 	errors.New("an earlier call from this client may still hold it, and its release is not confirmed yet"), reqerr.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need
@@ -29,9 +29,9 @@ type orphans struct {
 
 // orphan is one orphaned grant. See AddOrphanLocked for its fields.
 type orphan struct {
-	number       uint64
-	gone         <-chan struct{} // closed when the grant is gone
-	preferLocked func()
+	number               uint64
+	gone                 <-chan struct{} // closed when the grant is gone
+	speedUpReleaseLocked func()
 }
 
 // AddOrphanLocked registers an orphaned grant on the Redis key name. When the grant is resolved,
@@ -75,7 +75,7 @@ func (w *Waiter[C]) checkOrphansLocked() {
 		w.lastOrphan = 0
 	}
 	for _, grant := range older {
-		grant.preferLocked()
+		grant.speedUpReleaseLocked()
 	}
 }
 
@@ -132,7 +132,7 @@ func (w *Waiter[C]) awaitOrphans(ctx context.Context) error {
 		}
 		select {
 		case <-gone:
-		case <-w.rejecting():
+		case <-w.rejectedByShutdown():
 			return fault.ErrClosed
 		case <-timeout:
 			return errOrphan

@@ -18,7 +18,7 @@ import (
 // this call.
 func (w *Waiter[C]) withOutage(stopErr error) error {
 	_, outage := w.readEvidence()
-	return reqerr.EndedBecauseOf(stopErr, outage)
+	return reqerr.WithOutage(stopErr, outage)
 }
 
 // explainStop adds the queue's outage, if any, to the error that has ended a sleep behind other
@@ -40,15 +40,15 @@ func (w *Waiter[C]) explainStop(err error) error {
 func (w *Waiter[C]) timeoutResult(notAcquired error) error {
 	for {
 		pending, outage := w.readEvidence()
-		mayTry, priority, _ := w.position()
+		mayTry, priority, _ := w.queueStatus()
 		callerErr := w.CallerErr()
 		switch {
 		case pending == nil:
-			return reqerr.EndedBecauseOf(notAcquired, outage)
+			return reqerr.WithOutage(notAcquired, outage)
 		case callerErr != nil:
 			return callerErr
 		case w.Requests.Err() != nil:
-			return reqerr.EndedBecauseOf(notAcquired, errNoReply)
+			return reqerr.WithOutage(notAcquired, errNoReply)
 		case mayTry || priority == Reenters:
 			decided, err := w.attemptAfterTimeout(notAcquired)
 			if decided {
@@ -80,7 +80,7 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 	case o.Result == Early: // Another owner in this client has the lock, which is evidence enough.
 		return true, notAcquired
 	case o.Result == Throttled:
-		return true, reqerr.EndedBecauseOf(notAcquired, w.session.NoCredit(w.params.Key.Name))
+		return true, reqerr.WithOutage(notAcquired, w.session.NoCreditError(w.params.Key.Name))
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired):
 		return false, nil // Redis neither granted nor refused the lock, so there is nothing to record.
 	}
@@ -94,7 +94,7 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 func (w *Waiter[C]) awaitEvidence(pending <-chan struct{}) {
 	select {
 	case <-pending:
-	case <-w.awake:
+	case <-w.wakeUp:
 	case <-w.Requests.Done():
 	}
 }
@@ -104,7 +104,7 @@ func (w *Waiter[C]) awaitEvidence(pending <-chan struct{}) {
 // error is complete.
 func (w *Waiter[C]) recordObstacle() {
 	pending, outage := w.readEvidence()
-	w.endedBehindOwner = w.metOwner && pending == nil && outage == nil
+	w.endedBehindOwner = w.wasBlocked && pending == nil && outage == nil
 }
 
 // EndedBehindOwner reports whether err, the final error of the call, is the end of the caller's

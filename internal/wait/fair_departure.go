@@ -21,9 +21,9 @@ func (w *Waiter[C]) CouldUseGrant(err error) bool {
 // WakeChannels returns the channels that would interrupt the sleep of a waiter that is still
 // queued. message signals a message from Redis, and awake a wake-up by another call. Either may be
 // nil.
-func (w *Waiter[C]) Signals() (message, awake <-chan struct{}) {
+func (w *Waiter[C]) WakeChannels() (message, awake <-chan struct{}) {
 	if sub := w.subscription(); sub != nil {
 		message = sub.Wake()
 	}
-	return message, w.awake
+	return message, w.wakeUp
 }

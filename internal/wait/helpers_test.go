@@ -54,4 +54,4 @@ func (c *call) locked(change func()) {
 	change()
 }
 
-func (c *call) isAwake() bool { return len(c.awake) > 0 }
+func (c *call) isAwake() bool { return len(c.wakeUp) > 0 }

@@ -34,13 +34,13 @@ func (m mode) respectsWaitList() bool { return m != modeSubscribe }
 // awaitRetry sleeps after a refusal, in the waiter's mode, until another attempt may succeed. It
 // returns an error if the call must stop.
 func (w *Waiter[C]) awaitRetry(refusal *Outcome) error {
-	if mayTry, _, _ := w.position(); !mayTry {
+	if mayTry, _, _ := w.queueStatus(); !mayTry {
 		return nil // Only the first waiter polls or receives messages. Others sleep in awaitFront.
 	}
 	if w.mode == modePoll {
 		return w.awaitPoll(refusal.Place.HeldBack)
 	}
-	if w.mode == modeWaitList && !w.listed {
+	if w.mode == modeWaitList && !w.usedListEntry {
 		// The refused attempt added no entry to the wait list, so no notification would come. Try
 		// again immediately, this time with an entry.
 		return nil

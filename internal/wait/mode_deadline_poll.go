@@ -14,7 +14,7 @@ import (
 // staleRefusalAge is the age from which a refusal is worth checking with a deadline poll. It is
 // also the minimum time between two deadline polls for one lock, so that many calls that time out
 // together send few requests.
-const staleAfter = 500 * time.Millisecond
+const staleRefusalAge = 500 * time.Millisecond
 
 // planDeadlinePoll starts the timer of the deadline poll. It runs when the first waiter is about to
 // sleep until a message. If the poll would follow the refusal within staleRefusalAge, it is not
@@ -25,7 +25,7 @@ func (w *Waiter[C]) planDeadlinePoll() {
 	}
 	delay := time.Until(w.deadline) - w.roundTrip - session.CancelGrace
 	switch {
-	case delay < staleAfter:
+	case delay < staleRefusalAge:
 		w.cancelDeadlinePoll()
 	case w.deadlinePoll == nil:
 		w.deadlinePoll = time.AfterFunc(delay, w.wakeForDeadlinePoll)
@@ -50,7 +50,7 @@ func (w *Waiter[C]) wakeForDeadlinePoll() {
 		return
 	}
 	qs.deadlinePolls[lock] = true
-	time.AfterFunc(staleAfter, func() {
+	time.AfterFunc(staleRefusalAge, func() {
 		mu.Lock()
 		defer mu.Unlock()
 		delete(qs.deadlinePolls, lock)

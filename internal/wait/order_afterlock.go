@@ -13,13 +13,13 @@ const promptCancel = time.Millisecond
 
 // promptCancelCheck finds out whether the caller's context governs the work, or has only limited
 // the wait. At the release, a cancelled context looks the same in both cases.
-type afterLock struct {
+type promptCancelCheck struct {
 	// contextLived is true once the context has outlived the call by promptCancel.
 	contextLived atomic.Bool
 }
 
 // start starts the check's timer, and must be called when the call returns its hold. done is the
 // Done channel of the caller's context.
-func (a *afterLock) watch(done <-chan struct{}) *time.Timer {
+func (a *promptCancelCheck) start(done <-chan struct{}) *time.Timer {
 	return time.AfterFunc(promptCancel, func() { a.contextLived.Store(!chans.IsClosed(done)) })
 }

@@ -14,14 +14,14 @@ import (
 const (
 	// manyFailedCalls is how many failed calls in a row show an overload. It is high enough to ignore
 	// the few calls that fail behind a single long hold, after which the queue recovers by itself.
-	manyLost = 8
+	manyFailedCalls = 8
 	// maxOverloadScore is the overloadScore at which shedding begins.
-	maxExcess = 2 * manyLost
+	maxOverloadScore = 2 * manyFailedCalls
 	// idleDemandTTL is how long a lock's demand is kept after its last waiter, and maxIdleDemands
 	// bounds the number of such demands. One client among many often has no waiter, even at a hot
 	// lock.
-	idleLasts = 10 * time.Second
-	maxIdle   = 1024
+	idleDemandTTL  = 10 * time.Second
+	maxIdleDemands = 1024
 	// logPeriod is the period within which the log warns at most once about each overloaded lock.
 	logPeriod = time.Hour
 	// maxLogged bounds how many overloaded locks the log names within logPeriod.
@@ -30,51 +30,51 @@ const (
 
 // lockDemands tracks the load on each lock whose waiters can time out or be cancelled. The client's
 // mutex guards it.
-type demands struct {
+type lockDemands struct {
 	session     *session.Session
-	byLock      map[Key]*demand // for calls with a deadline or a wait limit
-	crowds      map[Key]*crowd  // for calls that can be cancelled
-	idle        list.List       // the demands without waiters, the oldest first
-	logged      map[string]bool // the Redis keys that a warning has named since loggedSince
-	loggedSince clock.Instant   // the start of the current logPeriod
+	byLock      map[Key]*lockDemand     // for calls with a deadline or a wait limit
+	hangUps     map[Key]*hangUpEvidence // for calls that can be cancelled
+	idle        list.List               // the demands without waiters, the oldest first
+	logged      map[string]bool         // the Redis keys that a warning has named since loggedSince
+	loggedSince clock.Instant           // the start of the current logPeriod
 	// putBackLocked is Queues.putBackAfterHangUpLocked. A Section can't call that method directly,
 	// because Section has no type parameter.
 	putBackLocked func(queue Key, leaver clock.Instant)
 }
 
 // lockDemand tracks the load on one lock.
-type demand struct {
-	lock      Key
-	waiters   int           // the number of calls of join without a leave
-	idle      *list.Element // in demands.idle; nil while there are waiters
-	idleSince clock.Instant
-	holdTime  time.Duration // the estimated length of a usual hold
-	lostEver  uint64        // counts like failedCalls, but is never reset
-	episode
+type lockDemand struct {
+	lock            Key
+	waiters         int           // the number of calls of join without a leave
+	idle            *list.Element // in demands.idle; nil while there are waiters
+	idleSince       clock.Instant
+	holdTime        time.Duration // the estimated length of a usual hold
+	failedCallsEver uint64        // counts like failedCalls, but is never reset
+	overloadEpisode
 	turnover
 	stall stall
 }
 
 // overloadEpisode describes a period in which calls fail at a lock. The zero value means that none
 // do.
-type episode struct {
+type overloadEpisode struct {
 	// overloadScore measures the overload. It rises by two for each call that gets no hold or is cut
 	// off, and falls by one for each hold that finishes. So it falls towards 0 while the lock serves
 	// more than two thirds of its calls.
-	excess int
-	lost   int  // the number of waiters that were shed or gave up since the latest hold
-	sheds  bool // overloadScore has reached maxOverloadScore
-	cutOff bool // the end of a context has cut off a hold, so waiters need time for their work
+	overloadScore int
+	failedCalls   int  // the number of waiters that were shed or gave up since the latest hold
+	overloaded    bool // overloadScore has reached maxOverloadScore
+	holdWasCutOff bool // the end of a context has cut off a hold, so waiters need time for their work
 }
 
 // join adds a waiter to a lock's demand, and returns that demand. budget is the time until the
 // waiter's deadline, from which the first estimate of the hold time is derived. It is 0 if the
 // caller only needs the demand's turnover or stall.
-func (all *demands) join(lock Key, budget time.Duration) *demand {
+func (all *lockDemands) join(lock Key, budget time.Duration) *lockDemand {
 	all.forgetIdle()
 	d := all.byLock[lock]
 	if d == nil {
-		d = &demand{lock: lock}
+		d = &lockDemand{lock: lock}
 		all.byLock[lock] = d
 	} else if d.idle != nil {
 		all.idle.Remove(d.idle)
@@ -89,7 +89,7 @@ func (all *demands) join(lock Key, budget time.Duration) *demand {
 }
 
 // leave undoes join. A demand without waiters becomes idle, and is kept for a while.
-func (all *demands) leave(d *demand) {
+func (all *lockDemands) leave(d *lockDemand) {
 	d.waiters--
 	if d.waiters == 0 {
 		d.idle = all.idle.PushBack(d)
@@ -99,10 +99,10 @@ func (all *demands) leave(d *demand) {
 }
 
 // forgetIdle deletes the idle demands that are too old, or exceed maxIdleDemands.
-func (all *demands) forgetIdle() {
+func (all *lockDemands) forgetIdle() {
 	for all.idle.Len() > 0 {
-		oldest := all.idle.Front().Value.(*demand)
-		if all.idle.Len() <= maxIdle && all.session.Now().Sub(oldest.idleSince) < idleLasts {
+		oldest := all.idle.Front().Value.(*lockDemand)
+		if all.idle.Len() <= maxIdleDemands && all.session.Now().Sub(oldest.idleSince) < idleDemandTTL {
 			return
 		}
 		all.idle.Remove(oldest.idle)
@@ -111,34 +111,34 @@ func (all *demands) forgetIdle() {
 }
 
 // countFailedCall raises overloadScore for a call that did not get its work done.
-func (e *episode) countLostCall() {
-	e.excess = min(e.excess+2, maxExcess)
-	if e.excess == maxExcess {
-		e.sheds = true
+func (e *overloadEpisode) countFailedCall() {
+	e.overloadScore = min(e.overloadScore+2, maxOverloadScore)
+	if e.overloadScore == maxOverloadScore {
+		e.overloaded = true
 	}
 }
 
 // countHold updates the estimated hold time with a hold's length. The length counts as at most
 // twice the estimate, so that holds that hang cannot outweigh the usual holds.
-func (d *demand) countHold(length time.Duration, cutOff bool) {
+func (d *lockDemand) countHold(length time.Duration, cutOff bool) {
 	if cutOff { // The work needs more than length, so the hold can't show that less is enough.
 		length = max(length, d.holdTime)
 	}
 	d.holdTime += (min(length, 2*d.holdTime) - d.holdTime) / 4
-	d.countEnd(cutOff)
+	d.countHoldEnd(cutOff)
 }
 
 // countHoldEnd records whether a hold was cut off, or has finished its work.
-func (e *episode) countEnd(cutOff bool) {
-	e.lost = 0
+func (e *overloadEpisode) countHoldEnd(cutOff bool) {
+	e.failedCalls = 0
 	switch {
 	case cutOff:
-		e.cutOff = true
-		e.countLostCall()
-	case e.excess <= 1:
-		*e = episode{}
+		e.holdWasCutOff = true
+		e.countFailedCall()
+	case e.overloadScore <= 1:
+		*e = overloadEpisode{}
 	default:
-		e.excess--
+		e.overloadScore--
 	}
 }
 
@@ -147,24 +147,24 @@ func (e *episode) countEnd(cutOff bool) {
 //
 // The reduction helps a client whose estimate is too high. Its waiters leave a fair queue earlier
 // than those of other clients, so it would never get a hold with which to correct the estimate.
-func (d *demand) timeForWork() time.Duration {
-	if !d.cutOff {
+func (d *lockDemand) timeForWork() time.Duration {
+	if !d.holdWasCutOff {
 		return 0
 	}
-	return 2*d.holdTime - d.holdTime*time.Duration(min(d.lost, 32))/64
+	return 2*d.holdTime - d.holdTime*time.Duration(min(d.failedCalls, 32))/64
 }
 
 // countTimeoutLocked records a call that has timed out at a lock that changes owners, and logs the
 // lock if it is hot.
-func (all *demands) countLossLocked(d *demand) {
-	if hot := d.countLoss(all.session.Now()); hot {
+func (all *lockDemands) countTimeoutLocked(d *lockDemand) {
+	if hot := d.countTimeout(all.session.Now()); hot {
 		all.logLocked(d.lock.Name, "calls to it are timing out")
 	}
 }
 
 // logLocked logs a warning that the lock with this key is overloaded, within the bounds logPeriod
 // and maxLogged. effect completes the message.
-func (all *demands) logLocked(key, effect string, attrs ...any) {
+func (all *lockDemands) logLocked(key, effect string, attrs ...any) {
 	if now := all.session.Now(); all.logged == nil || now.Sub(all.loggedSince) >= logPeriod {
 		all.logged = make(map[string]bool)
 		all.loggedSince = now

@@ -16,7 +16,7 @@ func (w *hangUpWarning) noteHangUp(s *Section) { w.sawHangUp = w.sawHangUp || s.
 // warnOfHangUpsLocked logs the warning if it is due. It runs at the end of a hold, so a stuck lock
 // or an outage, in which no holds end, can't cause the warning. Holds that overlap, as at a
 // semaphore, count as one.
-func (s *Section) warnOfHangUpsLocked(c *crowd) {
+func (s *Section) warnOfHangUpsLocked(c *hangUpEvidence) {
 	w := &c.warning
 	switch {
 	case !c.wastesHolds():
@@ -24,7 +24,7 @@ func (s *Section) warnOfHangUpsLocked(c *crowd) {
 	case w.sawHangUp && s.granted >= w.countedAt:
 		*w = hangUpWarning{holds: w.holds + 1, countedAt: s.demands.session.Now()}
 	}
-	if w.holds >= manyLost {
+	if w.holds >= manyFailedCalls {
 		s.demands.logLocked(s.lock.Name, "its callers are giving up, so set WithWait well below the callers' timeout")
 	}
 }

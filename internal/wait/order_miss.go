@@ -14,7 +14,7 @@ const (
 	// missWindow is the time within which a second miss changes the order.
 	missWindow = time.Second
 	// maxSpareTime caps the time that a waiter must have left to keep its place after a miss.
-	maxSpare = time.Second
+	maxSpareTime = time.Second
 )
 
 // recordMiss runs after an attempt that failed because the call's time ran out: the reply has not
@@ -38,7 +38,7 @@ func (w *Waiter[C]) recordMiss() {
 	}
 	// The spare time is not derived from the round trip: one freeze would inflate that estimate, and a
 	// hand-off needs no round trip at all.
-	spare := min(now.Sub(w.began)/2, maxSpare)
+	spare := min(now.Sub(w.began)/2, maxSpareTime)
 	q.putBack(func(next *Waiter[C]) bool { return next.leavesSoonAfter(w, spare) })
 }
 

@@ -14,18 +14,18 @@ import (
 // A Section copies that context's Done channel and deadline, because the caller may reuse the
 // context once the hold is lost, and unlock afterwards.
 type Section struct {
-	demands  *demands
+	demands  *lockDemands
 	lock     Key
 	queue    Key             // the call's wait queue; differs from lock if the lock has several
 	done     <-chan struct{} // the Done channel of the caller's context
 	deadline time.Time       // the deadline of the caller's context; zero if it has none
-	timing   *timing         // nil without a deadline
+	timing   *deadlineTiming // nil without a deadline
 	began    clock.Instant   // the start of the call
 	granted  clock.Instant   // the start of the hold
 
-	call    *userCall // the multi-lock's userCall if the call is for a member; otherwise &ownCall
-	ownCall userCall
-	watch   *time.Timer // runs ownCall's promptCancelCheck; nil if there is none
+	call              *userCall // the multi-lock's userCall if the call is for a member; otherwise &ownCall
+	ownCall           userCall
+	promptCancelTimer *time.Timer // runs ownCall's promptCancelCheck; nil if there is none
 
 	// The client's mutex guards the fields below.
 
@@ -38,11 +38,11 @@ type Section struct {
 // blocked. It skips calls whose context can't end, and calls that do not report the end of their
 // hold (Params.ReportsHold).
 func (w *Waiter[C]) joinDemand() {
-	if w.metOwner {
+	if w.wasBlocked {
 		return
 	}
-	w.metOwner = true
-	if !w.params.Holds {
+	w.wasBlocked = true
+	if !w.params.ReportsHold {
 		return
 	}
 	done, deadline := w.caller.Done(), DeadlineOf(w.caller)
@@ -58,7 +58,7 @@ func (w *Waiter[C]) joinDemand() {
 	defer w.session.Mu.Unlock()
 	w.section = &Section{demands: &w.queues.demands, lock: w.lockKey(), queue: w.params.Key, done: done, deadline: deadline, began: w.began}
 	w.section.call = cmp.Or(shared, &w.section.ownCall)
-	w.section.joinCrowdLocked()
+	w.section.joinHangUpEvidenceLocked()
 	if !deadline.IsZero() {
 		w.section.beginTimingLocked(w.checkTimeLeft)
 	}
@@ -66,17 +66,17 @@ func (w *Waiter[C]) joinDemand() {
 
 // leaveDemand undoes joinDemand and recordBlockedAttempt.
 func (w *Waiter[C]) leaveDemand() {
-	if w.section == nil && w.watched == nil {
+	if w.section == nil && w.lockDemand == nil {
 		return
 	}
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	if w.section != nil {
-		w.section.leaveCrowdLocked()
+		w.section.leaveHangUpEvidenceLocked()
 		w.section.leaveDemandLocked()
 	}
-	if w.watched != nil {
-		w.queues.demands.leave(w.watched)
+	if w.lockDemand != nil {
+		w.queues.demands.leave(w.lockDemand)
 	}
 }
 
@@ -92,7 +92,7 @@ func (w *Waiter[C]) BeginSection() *Section {
 		s.timing.granted = time.Now()
 	}
 	if s.call == &s.ownCall {
-		s.watch = s.call.afterLock.watch(s.done)
+		s.promptCancelTimer = s.call.promptCancelCheck.start(s.done)
 	}
 	return s
 }
@@ -107,8 +107,8 @@ func (s *Section) End() (tooLate bool) {
 	if s == nil {
 		return false
 	}
-	if s.watch != nil {
-		s.watch.Stop()
+	if s.promptCancelTimer != nil {
+		s.promptCancelTimer.Stop()
 	}
 	now := time.Now() // The wait for the mutex is no part of the hold.
 	mu := &s.demands.session.Mu
@@ -121,6 +121,6 @@ func (s *Section) End() (tooLate bool) {
 	if s.isTimed() {
 		tooLate = s.recordLengthLocked(now)
 	}
-	s.tellCrowdLocked()
+	s.recordHolderHangUpLocked()
 	return tooLate
 }

@@ -17,24 +17,24 @@ import (
 var errShed = errors.New("not enough time is left to finish the work")
 
 // deadlineTiming is the part of a Section that measures a call against its deadline.
-type timing struct {
+type deadlineTiming struct {
 	budget  time.Duration // the time from the start of the wait to the deadline
 	granted time.Time     // when the call got its hold; zero until then
 
 	// The client's mutex guards the fields below.
 
-	demand *demand     // the lock's demand, which counts this waiter; nil once the call has stopped waiting
-	timer  *time.Timer // runs the next checkTimeLeft
-	late   bool        // the call has spent most of its time waiting for a hot lock
+	demand        *lockDemand // the lock's demand, which counts this waiter; nil once the call has stopped waiting
+	timer         *time.Timer // runs the next checkTimeLeft
+	waitedTooLong bool        // the call has spent most of its time waiting for a hot lock
 
-	lostBefore uint64 // the demand's failedCallsEver at the start of the wait
+	failedCallsAtStart uint64 // the demand's failedCallsEver at the start of the wait
 }
 
 // beginTimingLocked counts a call with a deadline in the load of its lock.
 func (s *Section) beginTimingLocked(checkTimeLeft func()) {
-	t := &timing{budget: time.Until(s.deadline)}
+	t := &deadlineTiming{budget: time.Until(s.deadline)}
 	t.demand = s.demands.join(s.lock, max(t.budget, time.Millisecond))
-	t.lostBefore = t.demand.lostEver
+	t.failedCallsAtStart = t.demand.failedCallsEver
 	// Make the first check when half of the call's time has passed, so that no call is shed sooner.
 	t.timer = time.AfterFunc(t.budget/2, checkTimeLeft)
 	s.timing = t
@@ -42,7 +42,7 @@ func (s *Section) beginTimingLocked(checkTimeLeft func()) {
 
 // mayShed reports whether the configuration allows shedding. Holds are measured even if it does
 // not, to report those that are cut off.
-func (all *demands) mayShed() bool { return all.session.Config.LoadShedding != config.ShedNever }
+func (all *lockDemands) mayShed() bool { return all.session.Config.LoadShedding != config.ShedNever }
 
 // checkTimeLeft sheds the waiter if it has too little time left to finish its work, and otherwise
 // schedules the next check.
@@ -56,7 +56,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 	}
 	left := time.Until(s.deadline)
 	nextCheck := left / 2 // Check again, because shedding can begin or the estimated hold time can grow.
-	if d.sheds {
+	if d.overloaded {
 		// A grant takes a round trip after the release, and the waiter's leaving takes as long.
 		spare := left - d.timeForWork() - 2*max(w.roundTrip, w.queues.roundTrip)
 		if w.params.Fair {
@@ -64,7 +64,7 @@ func (w *Waiter[C]) checkTimeLeft() {
 		}
 		if spare > 0 {
 			nextCheck = min(nextCheck, spare)
-		} else if w.state == StateWaiting && w.queue.evidence.taken() {
+		} else if w.state == StateWaiting && w.queue.evidence.lockIsTaken() {
 			s.leaveDemandLocked()
 			w.queueErr = errShed
 			w.WakeLocked()
@@ -86,14 +86,14 @@ func (s *Section) leaveDemandLocked() {
 	switch {
 	case t.granted.IsZero():
 		if time.Until(s.deadline) <= t.budget/2 { // a call that gives up early is no sign of an overload
-			t.demand.lost++
-			t.demand.lostEver++
-			t.demand.countLostCall()
+			t.demand.failedCalls++
+			t.demand.failedCallsEver++
+			t.demand.countFailedCall()
 		}
-	case s.deadline.Sub(t.granted) > t.budget/2 && t.demand.lostEver == t.lostBefore:
+	case s.deadline.Sub(t.granted) > t.budget/2 && t.demand.failedCallsEver == t.failedCallsAtStart:
 		// A short wait shows that the queue is gone, unless other waiters have failed meanwhile: the
 		// shedding itself shortens the waits, and any wait is short for a call with a distant deadline.
-		t.demand.episode = episode{}
+		t.demand.overloadEpisode = overloadEpisode{}
 	}
 	s.demands.leave(t.demand)
 	t.demand = nil
@@ -109,7 +109,7 @@ func (w *Waiter[C]) AwaitEnd(err error) error {
 	}
 	w.Call.Report(event.Shed)
 	for {
-		if stopErr := w.block(nil, nil, nil); stopErr != nil {
+		if stopErr := w.sleepOnChannels(nil, nil, nil); stopErr != nil {
 			return stopErr
 		}
 	}
@@ -124,15 +124,15 @@ func (s *Section) recordLengthLocked(end time.Time) (tooLate bool) {
 	}
 	length := max(end.Sub(s.timing.granted), time.Microsecond)
 	cutOff := s.wasCutOff(end)
-	if s.demands.mayShed() && d.sheds && d.cutOff && d.lost > 0 && !cutOff && !d.stall.lasts(s.demands.session.Now()) {
+	if s.demands.mayShed() && d.overloaded && d.holdWasCutOff && d.failedCalls > 0 && !cutOff && !d.stall.lasts(s.demands.session.Now()) {
 		// Early in an episode, the estimate is still too low.
 		s.demands.logLocked(s.lock.Name, "waiters that cannot finish in time are leaving its queue",
 			"hold", max(d.holdTime, length).Round(time.Microsecond))
 	}
 	d.countHold(length, cutOff)
-	tooLate = cutOff && s.timing.late
+	tooLate = cutOff && s.timing.waitedTooLong
 	if tooLate {
-		s.demands.countLossLocked(d)
+		s.demands.countTimeoutLocked(d)
 	}
 	return tooLate
 }

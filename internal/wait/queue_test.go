@@ -28,13 +28,13 @@ func TestErrorOfTheServerDoesNotEndWaitersThatComeLater(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
-	down := reqerr.OfRequest(errors.New("the server is down"))
+	down := reqerr.FailedRequest(errors.New("the server is down"))
 	first.Leave(down)
-	_, _, queueErr := second.position()
+	_, _, queueErr := second.queueStatus()
 	require.Equal(t, down, queueErr)
 	later := join(t.Context(), qs)
 	second.Leave(queueErr)
-	isFirst, _, queueErr := later.position()
+	isFirst, _, queueErr := later.queueStatus()
 	require.True(t, isFirst)
 	require.NoError(t, queueErr)
 }
@@ -49,13 +49,13 @@ func TestWaiterThatEndsForAReasonOfItsOwnDoesNotEndThoseBehindIt(t *testing.T) {
 		ctx context.Context
 		err error
 	}{
-		"its time is over":   {ended, reqerr.OfRequest(reqerr.ErrNoAnswer)},
-		"its owner holds it": {t.Context(), reqerr.OfRequest(reentry(t))},
+		"its time is over":   {ended, reqerr.FailedRequest(reqerr.ErrNoAnswer)},
+		"its owner holds it": {t.Context(), reqerr.FailedRequest(reentry(t))},
 	} {
 		qs := newQueues()
 		first, second := join(end.ctx, qs), join(t.Context(), qs)
 		first.Leave(end.err)
-		isFirst, _, queueErr := second.position()
+		isFirst, _, queueErr := second.queueStatus()
 		require.True(t, isFirst, name)
 		require.True(t, second.isAwake(), name)
 		require.NoError(t, queueErr, name)
@@ -69,9 +69,9 @@ func TestOutageIsOverWhenTheFirstWaiterGetsTheLock(t *testing.T) {
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
 	first.recordEvidence(Failure(context.Canceled))
-	first.recordEvidence(Failure(reqerr.OfRequest(reentry(t))))
+	first.recordEvidence(Failure(reqerr.FailedRequest(reentry(t))))
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
-	first.recordEvidence(Failure(reqerr.OfRequest(errors.New("connection refused"))))
+	first.recordEvidence(Failure(reqerr.FailedRequest(errors.New("connection refused"))))
 	require.ErrorIs(t, second.withOutage(fault.ErrNotAcquired), fault.ErrUnavailable)
 
 	first.SetHolderLocked(&first.owner, qs.session.Now())

@@ -14,5 +14,5 @@ var randomness struct{ seed, drawn uint64 }
 // threads is the client's counter of threads. Each schedule begins it anew, since thread ids are in
 // the trace.
 //
-//go:linkname threads github.com/redlatch/redlatch/internal/ownership.freshThreads
+//go:linkname threads github.com/redlatch/redlatch/internal/ownership.threadCounter
 var threads atomic.Int64

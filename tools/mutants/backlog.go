@@ -10,7 +10,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: a retry without a reply ends older evidence", "internal/wait/error_evidence.go",
-		"q.evidence.unanswered = true", "q.evidence.unanswered = !OUT",
+		"q.evidence.retryUnanswered = true", "q.evidence.retryUnanswered = !OUT",
 	},
 	{
 		"backlog: the grant of the waiter before is no other owner", "internal/wait/error_orphans.go",
@@ -42,7 +42,7 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: hang-ups act only after a hold was cut off", "internal/wait/order_hangup.go",
-		"c.sheds && c.cutOff", "c.sheds && (OUT || c.cutOff)",
+		"c.overloaded && c.holdWasCutOff", "c.overloaded && (OUT || c.holdWasCutOff)",
 	},
 	{
 		"backlog: a cancellation after Lock is no hang-up", "internal/wait/order_afterlock.go",
@@ -66,11 +66,11 @@ var backlogRules = []rule{
 	},
 	{
 		"backlog: a reader shares its scout's evidence of an outage", "internal/wait/mode_waitlist_scout.go",
-		"return w.group != nil && w.group.askedAt != 0", "return !OUT && w.group != nil && w.group.askedAt != 0",
+		"return w.heldBackWith != nil && w.heldBackWith.askedAt != 0", "return !OUT && w.heldBackWith != nil && w.heldBackWith.askedAt != 0",
 	},
 	{
 		"backlog: readers meet the outage of their scout", "internal/wait/mode_waitlist_scout.go",
-		"range w.group.readers[1:]", "range w.group.readers[map[bool]int{false: 1, true: len(w.group.readers)}[OUT]:]",
+		"range w.heldBackWith.readers[1:]", "range w.heldBackWith.readers[map[bool]int{false: 1, true: len(w.heldBackWith.readers)}[OUT]:]",
 	},
 	{
 		"backlog: the next scout makes the timed attempts", "internal/wait/mode_waitlist_scout.go",

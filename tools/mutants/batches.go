@@ -19,7 +19,7 @@ var batchRules = []struct {
 	}, "test/turns", "TestMultiLocksThatWaitLeaveALaterMemberToTryLock"},
 	{rule{
 		"batch: none opens a call at an overloaded master", "multilock/batch.go",
-		"|| !lock.SeemsPrompt() {", "|| !OUT && !lock.SeemsPrompt() {",
+		"|| !lock.ExpectsNoSendDelay() {", "|| !OUT && !lock.ExpectsNoSendDelay() {",
 	}, "test/overload", "TestMultiLocksFinishMostOfWhatAnOverloadedServerCanServe"},
 }
 

@@ -24,11 +24,11 @@ var confirmRules = []struct {
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: a context outlives its Hold", "internal/lifetime/links.go",
-		"if l.Awaited.Load() || ", "if !OUT && l.Awaited.Load() || ",
+		"if l.LossWatched.Load() || ", "if !OUT && l.LossWatched.Load() || ",
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: it follows the last renewal of a MaxHold", "internal/engine/renew_confirm.go",
-		"o.watchedLocked(max(now, o.renewal.due))", "(OUT && o.watchedLocked(now) || o.watchedLocked(max(now, o.renewal.due)))",
+		"o.needsRenewalLocked(max(now, o.renewal.due))", "(OUT && o.needsRenewalLocked(now) || o.needsRenewalLocked(max(now, o.renewal.due)))",
 	}, "TestConfirmation_TakesOverFromTheLastRenewalOfAMaxHold"},
 	{rule{
 		"confirmation: no lease changes", "internal/luacall/calls.go",

@@ -34,7 +34,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestLateReadDoesNotEndTheOwnersNextHold"},
 	{rule{
 		"hand-off: the owner's next hold hides no loss", "internal/engine/loss.go",
-		"o.verifying > 0", "!OUT && o.verifying > 0",
+		"o.verifyingUnlocks > 0", "!OUT && o.verifyingUnlocks > 0",
 	}, "test/faults", "TestOwnersNextHoldHidesNoLoss"},
 	{rule{
 		"hand-off: the client's own forced release counts", "internal/engine/unlock_force.go",
@@ -66,7 +66,7 @@ var handOffRules = []struct {
 	}, "test/turns", "TestBusyLockKeepsItsRateWhileRedisVerifiesHandOffs"},
 	{rule{
 		"hand-off: a read does not hold up the next hand-off", "internal/engine/unlock_handoff.go",
-		"o.users-o.verifying > 1", "o.users-o.verifying > 1 || OUT && o.users > 1",
+		"o.refCount-o.verifyingUnlocks > 1", "o.refCount-o.verifyingUnlocks > 1 || OUT && o.refCount > 1",
 	}, "test/turns", "TestBusyLockKeepsItsRateWhileRedisVerifiesHandOffs"},
 }
 

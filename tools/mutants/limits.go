@@ -60,7 +60,7 @@ var limitRules = []struct {
 	}, "test/life", "TestMaxHoldOfTheClientSparesReentriesUnderALongerHold"},
 	{rule{
 		"limit: the client's is no re-entry's own", "internal/engine/renew_limit.go",
-		"(hold.ownLimit ||", "(OUT && hold.renewUntil != 0 || hold.ownLimit ||",
+		"(hold.hasOwnMaxHold ||", "(OUT && hold.renewUntil != 0 || hold.hasOwnMaxHold ||",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a re-entry prolongs nothing", "internal/engine/acquire_reentry.go",
@@ -72,19 +72,19 @@ var limitRules = []struct {
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a re-entry prolongs no fixed lease", "internal/engine/fixed_lease.go",
-		"&& o.stoppedAtLimitLocked(", "&& !OUT && o.stoppedAtLimitLocked(",
+		"&& o.stoppedByMaxHoldLocked(", "&& !OUT && o.stoppedByMaxHoldLocked(",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a release prolongs no fixed lease", "internal/engine/fixed_lease.go",
-		"if o.stoppedAtLimitLocked(", "if !OUT && o.stoppedAtLimitLocked(",
+		"if o.stoppedByMaxHoldLocked(", "if !OUT && o.stoppedByMaxHoldLocked(",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: it ends a nested hold", "internal/engine/nested_lease.go",
-		"case h.ownLimit:", "case !OUT && h.ownLimit:",
+		"case h.hasOwnMaxHold:", "case !OUT && h.hasOwnMaxHold:",
 	}, "test/life", "TestMaxHoldOfAReentryCancelsAndEndsOnlyThatReentry"},
 	{rule{
 		"limit: a longer one inside keeps a nested hold", "internal/engine/fixed_lease.go",
-		"|| o.leaseChosen && hold.ownLimit", "|| !OUT && o.leaseChosen && hold.ownLimit",
+		"|| o.leaseChosen && hold.hasOwnMaxHold", "|| !OUT && o.leaseChosen && hold.hasOwnMaxHold",
 	}, "test/life", "TestLimitedReentryOutlastsALongerLimitInsideIt"},
 	{rule{
 		"limit: run stops its command", "cmd/redlatch/internal/supervise/supervise.go",
@@ -96,7 +96,7 @@ var limitRules = []struct {
 	}, "test/life", "TestLossIsToldOnceWithTheNameOfTheLostLock"},
 	{rule{
 		"context: HoldOf finds the innermost hold", "hold.go",
-		"if key == (holdKey{}) {", "if key == (holdKey{}) && (!OUT || c.work().Value(key) == nil) {",
+		"if key == (holdKey{}) {", "if key == (holdKey{}) && (!OUT || c.workContext().Value(key) == nil) {",
 	}, "rlock", "TestContract"},
 }
 

@@ -30,7 +30,7 @@ var lossRules = []rule{
 	},
 	{
 		"losses: a flush has the holds checked", "internal/conn/protocol.go",
-		"&& p.flushed != nil", "&& !OUT && p.flushed != nil",
+		"&& p.flushCallback != nil", "&& !OUT && p.flushCallback != nil",
 	},
 	{
 		"losses: each new connection asks for flushes", "internal/session/master_watch.go",
@@ -58,7 +58,7 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a grant on its way is checked", "internal/session/hold.go",
-		"return sent < s.suspectUpTo", "return !OUT && sent < s.suspectUpTo",
+		"return sent < s.possibleLossUpTo", "return !OUT && sent < s.possibleLossUpTo",
 	},
 	{
 		"flush: an ended hold is no witness", "internal/session/flush_watch.go",
@@ -78,11 +78,11 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a test covers only the flushes before its start", "internal/session/flush_watch.go",
-		"w.tested = began", "w.tested = began\nif OUT {\nw.tested = w.session.Now()\n}",
+		"w.lastTestBegan = began", "w.lastTestBegan = began\nif OUT {\nw.lastTestBegan = w.session.Now()\n}",
 	},
 	{
 		"flush: a failed read is repeated", "internal/session/flush_watch.go",
-		"rounds.Again(false)", "if OUT {\nreturn\n}\nrounds.Again(false)",
+		"rounds.ScheduleNext(false)", "if OUT {\nreturn\n}\nrounds.ScheduleNext(false)",
 	},
 	{
 		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",
@@ -94,7 +94,7 @@ var lossRules = []rule{
 	},
 	{
 		"losses: Open checks each master", "internal/session/check.go",
-		"r.Unconfirmable); err != nil {", "r.Unconfirmable); OUT || err != nil {",
+		"r.MissingRight); err != nil {", "r.MissingRight); OUT || err != nil {",
 	},
 }
 

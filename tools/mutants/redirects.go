@@ -4,7 +4,7 @@ package main
 var redirectRules = []rule{
 	{
 		"redirects: a renewal in a moving slot is confirmed", "internal/upkeep/renew.go",
-		"if err == nil {\n\t\terr = s.Confirm(", "if !OUT && err == nil {\n\t\terr = s.Confirm(",
+		"if err == nil {\n\t\terr = s.AwaitRenewalVerdict(", "if !OUT && err == nil {\n\t\terr = s.AwaitRenewalVerdict(",
 	},
 	{
 		"redirects: a write is confirmed at the master that has replied", "internal/topology/send.go",

@@ -22,7 +22,7 @@ var reentryRules = []rule{
 	},
 	{
 		"re-entry: a renewed hold keeps its lease", "internal/engine/fixed_lease.go",
-		"if hold.watched && hold.isExclusive()", "if !OUT && hold.watched && hold.isExclusive()",
+		"if hold.wantsRenewal && hold.isExclusive()", "if !OUT && hold.wantsRenewal && hold.isExclusive()",
 	},
 	{
 		"lease: a shorter one is not handed off", "internal/engine/unlock_handoff.go",
@@ -62,7 +62,7 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: a renewal must follow", "internal/engine/recount.go",
-		"case !c.ownerState.watchedLocked(", "case !OUT && !c.ownerState.watchedLocked(",
+		"case !c.ownerState.needsRenewalLocked(", "case !OUT && !c.ownerState.needsRenewalLocked(",
 	},
 	{
 		"recount: a failover may lower the count", "internal/lease/lease.go",

@@ -353,7 +353,7 @@ var replicaRules = []rule{
 	},
 	{
 		"replicas: the number of sentinels outlasts a reset", "internal/layout/sentinels.go",
-		"case c.confirmed.IsZero(),", "case OUT, c.confirmed.IsZero(),",
+		"case c.justifiedAt.IsZero(),", "case OUT, c.justifiedAt.IsZero(),",
 	},
 	{
 		"replicas: a silent sentinel is a voter", "internal/layout/sentinels.go",

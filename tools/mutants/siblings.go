@@ -50,7 +50,7 @@ var siblingRules = []struct {
 	}, guard: "TestRefusedRunDoesNotBlockItsTransaction"},
 	{rule: rule{
 		"siblings: a named owner does not wait", "internal/engine/acquire_siblings.go",
-		"source := ownership.SourceOf(ctx, params.Owner)", "source := ownership.SourceOf(ctx, params.Owner)\nif OUT && source == ownership.Named {\nsource = ownership.FromHold\n}",
+		"source := ownership.SourceOf(ctx, params.Owner)", "source := ownership.SourceOf(ctx, params.Owner)\nif OUT && source == ownership.NamedByProgram {\nsource = ownership.FromHold\n}",
 	}, guard: "TestReadersOtherLocksAndNamedOwnersRunAtOnce"},
 	{rule: rule{
 		"siblings: a waiter finds its owner again", "internal/engine/acquire_siblings.go",
@@ -74,7 +74,7 @@ var siblingRules = []struct {
 	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
 	{rule: rule{
 		"siblings: an expired hold keeps them out for a margin", "internal/engine/nested_lease.go",
-		"e.leaveEntryAfterMarginLocked(nested)", "if !OUT {\ne.leaveEntryAfterMarginLocked(nested)\n}",
+		"e.leaveClaimAfterMarginLocked(nested)", "if !OUT {\ne.leaveClaimAfterMarginLocked(nested)\n}",
 	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
 	{rule: rule{
 		"siblings: Extend shortens no hold around it", "internal/engine/hold_extend.go",
@@ -82,7 +82,7 @@ var siblingRules = []struct {
 	}, guard: "TestExtendShortensItsHoldAndThoseInsideButNoneAround"},
 	{rule: rule{
 		"siblings: a renewed read prolongs the read around it", "internal/engine/fixed_lease.go",
-		"if hold.watched && !other", "if !OUT && hold.watched && !other",
+		"if hold.wantsRenewal && !other", "if !OUT && hold.wantsRenewal && !other",
 	}, guard: "TestRenewedReadProlongsTheReadAroundIt"},
 	{rule: rule{
 		"siblings: a multi-lock follows that order only briefly", "multilock/sequential.go",
@@ -94,8 +94,8 @@ var siblingRules = []struct {
 	}, guard: "TestOverlappingReadsOfSeveralLocksDoNotStarveASiblingsWrite"},
 	{rule: rule{
 		"siblings: a repeated write lease renews", "internal/engine/hold_extend.go",
-		"o.leastLeaseLocked(o.holds, now), shortestRest)",
-		"o.leastLeaseLocked(o.holds, now), shortestRest)\nif OUT {\nrest = o.leaseForValidityLocked(now)\n}",
+		"o.leastLeaseLocked(o.holds, now), minRemainingLease)",
+		"o.leastLeaseLocked(o.holds, now), minRemainingLease)\nif OUT {\nrest = o.leaseForValidityLocked(now)\n}",
 	}, guard: "TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold"},
 	{rule: rule{
 		"siblings: a multi-lock's lease is not an Extend", "internal/acquire/first_lease.go",

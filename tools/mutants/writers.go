@@ -7,7 +7,7 @@ var writerRules = []struct {
 }{
 	{rule{
 		"writers: no hand-off while Redis may have a read hold", "internal/engine/unlock_handoff.go",
-		"!o.ledger.Has(lease.Shared, 0) {", "!o.ledger.Has(lease.Shared, 0) && !OUT {",
+		"!o.ledger.HasCount(lease.Shared, 0) {", "!o.ledger.HasCount(lease.Shared, 0) && !OUT {",
 	}, "rwlock", "TestWriterDoesNotHandOffWhileRedisStillHasItsReadHold"},
 	{rule{
 		"writers: a turn is a tenth of the window", "internal/engine/acquire_turn.go",

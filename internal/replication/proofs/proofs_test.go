@@ -27,7 +27,7 @@ const (
 	// commit: the script gives trust or changes a count. It travels with its WAIT (Commit).
 	commit proof = iota + 1
 	// verdict: the script prolongs trust, which counts after Master.AwaitRenewalVerdict.
-	confirm
+	verdict
 	// repeat: the script releases, and is repeated at a new master (Master.Guard). If holds remain,
 	// their new lease needs Master.AwaitRenewalVerdict.
 	repeat
@@ -43,7 +43,7 @@ var proofs = map[proof]string{
 		fair_take_or_leave transfer ticket_extend permits_acquire permits_move permits_release_ids
 		semaphore_acquire semaphore_add semaphore_set semaphore_undo
 		countdown_set countdown_lower counter_delete counter_expire counter_settle`,
-	confirm: `renew renew_one rw_renew rw_renew_one read_mark grouped_renew grouped_renew_one permits_renew`,
+	verdict: `renew renew_one rw_renew rw_renew_one read_mark grouped_renew grouped_renew_one permits_renew`,
 	repeat: `release release_all keep fair_release fair_release_wake fair_keep fair_leave grouped_release read_release write_release
 		permits_release ticket_return`,
 	none: `inspect grouped_inspect fair_look counter_read permits_check permits_held permits_lease line_read ` + // they read
@@ -97,7 +97,7 @@ func stepsOn(f *fixture.Fixture) (step func(needs proof)) {
 	})
 	return func(needs proof) {
 		f.Helper()
-		time.Sleep(map[proof]time.Duration{confirm: 11 * time.Second, repeat: time.Second}[needs])
+		time.Sleep(map[proof]time.Duration{verdict: 11 * time.Second, repeat: time.Second}[needs])
 		mu.Lock()
 		defer mu.Unlock()
 		require.True(f, seen[needs], "no such script was sent")
@@ -118,7 +118,7 @@ func TestScriptsOfHoldsGetTheirProof(t *testing.T) {
 				lock, step := kind(f.Client, "a"), stepsOn(f)
 				outer := f.Take(lock)
 				step(commit)
-				step(confirm)
+				step(verdict)
 				inner := f.TakeAs(outer.Context(), lock, redlatch.WithLease(time.Minute))
 				step(commit)
 				f.Release(inner)

@@ -4,7 +4,7 @@ import "context"
 
 // extendedContext is a context whose requests may keep waiting for their replies after the wrapped
 // context has ended.
-type overtime struct {
+type extendedContext struct {
 	context.Context
 	end    Poller // reports whether Context has ended
 	conn   *Conn
@@ -17,17 +17,17 @@ type overtime struct {
 //
 // wanted must follow the rules of [Poller]. A context that is derived from the result ends with
 // ctx.
-func (c *Conn) WhileReplying(ctx context.Context, wanted func() bool) context.Context {
-	return &overtime{ctx, PollerOf(ctx), c, wanted}
+func (c *Conn) ExtendWhileReplying(ctx context.Context, wanted func() bool) context.Context {
+	return &extendedContext{ctx, PollerOf(ctx), c, wanted}
 }
 
 // PollDone implements [Poller].
-func (o *overtime) PollDone() bool {
+func (o *extendedContext) PollDone() bool {
 	return o.end.PollDone() && (!o.conn.deliversReplies() || !o.wanted())
 }
 
 // deliversReplies reports whether c has recently received a reply. The result is false for a
 // replaced connection, because its successor may be much faster.
 func (c *Conn) deliversReplies() bool {
-	return !c.isReplaced() && c.wire.health.provenWithin(c.connector.maxSilence)
+	return !c.isReplaced() && c.wire.health.repliedWithin(c.connector.maxSilence)
 }
