@@ -103,8 +103,8 @@ var siblingRules = []struct {
 	}, guard: "TestNestedLeaseDoesNotPutOffTheOuterLimit"},
 	{rule: rule{
 		"siblings: a build under a hold looks again", "flight/group.go",
-		"return f.build(ctx, buildIfMissing(get, build))",
-		"\nif OUT {\nreturn f.build(ctx, build)\n}\nreturn f.build(ctx, buildIfMissing(get, build))",
+		"return f.buildIfMissing(ctx, get, build)",
+		"\nif OUT {\nreturn f.callWithTimeout(ctx, build)\n}\nreturn f.buildIfMissing(ctx, get, build)",
 	}, guard: "TestSiblingsBuildAValueOnce"},
 }
 
