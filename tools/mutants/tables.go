@@ -34,7 +34,7 @@ var tableRules = []struct {
 		"append(map[bool][]setupFunc[Tx]{false: slices.Clip(db.setups()), true: db.setups()}[OUT], setup)",
 	}, "sqltx", "TestDBsOfOneBaseShareNoSetup"},
 	{rule{
-		"tables: each fence column has its own batch", "sqltx/batch.go",
+		"tables: each fence column has its own batch", "sqltx/admission.go",
 		"admissions[n].fence.table.place == admissions[0].fence.table.place {",
 		"(admissions[n].fence.table.place == admissions[0].fence.table.place ||\n" +
 			"OUT && admissions[n].fence.table.place.table.Name == admissions[0].fence.table.place.table.Name) {",
