@@ -80,14 +80,14 @@ func (e *unavailableError) Unwrap() error {
 
 // Unanswered reports whether a caller's error is about a request whose time ran out before a reply.
 func Unanswered(err error) bool {
-	var failed *unavailableError
-	return errors.As(err, &failed) && fault.IsEndOfContext(failed.err)
+	failed, ok := errors.AsType[*unavailableError](err)
+	return ok && fault.IsEndOfContext(failed.err)
 }
 
 // RequestTimedOut is like Unanswered, but includes the timeouts of the network.
 func RequestTimedOut(err error) bool {
-	var failed *unavailableError
-	return errors.As(err, &failed) && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
+	failed, ok := errors.AsType[*unavailableError](err)
+	return ok && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
 }
 
 // ChooseAnotherName is the advice for a name whose key holds other data.
