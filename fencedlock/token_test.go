@@ -230,7 +230,7 @@ func TestOnlyTheTokenOfAnUnusedLockIsForgotten(t *testing.T) {
 	require.NoError(t, hold.Err())
 	fixture.Release(t, hold)
 	fixture.Release(t, fixture.Take(t, l)) // used since
-	refused(ahead+1, "its latest token is not the one given")
+	refused(ahead+1, "its latest token does not match the given token")
 	requireCounter(t, server, ahead+2)
 	forgets(ahead+2, true)
 	require.Empty(t, server.Snapshot(t).Keys())

@@ -76,5 +76,5 @@ func (r *quorumRound) failure() (failureKind, error) {
 		// No member is known to be busy, so the wait limit expired before the free ones were tried.
 		errs = append(errs, r.waitOverError())
 	}
-	return kind, fmt.Errorf("no majority of %d out of %d members: %w", r.lock.need, len(r.results), join(errs))
+	return kind, fmt.Errorf("could not acquire a majority (%d of %d members): %w", r.lock.need, len(r.results), join(errs))
 }

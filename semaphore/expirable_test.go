@@ -205,7 +205,7 @@ func TestExtendSetsTheLease(t *testing.T) {
 		fixed, watched := r.Take(own, redlatch.WithLease(time.Hour)), r.Take(own)
 		require.NoError(r, fixed.Extend(r.Context(), time.Second))
 		require.NoError(r, watched.Extend(r.Context(), time.Second))
-		r.RequireLost(fixed, "its lease is over")
+		r.RequireLost(fixed, "its lease expired")
 		require.ErrorIs(r, fixed.Extend(r.Context(), time.Hour), redlatch.ErrLost)
 		time.Sleep(time.Minute)
 		lease := size.Of(5*time.Minute, time.Hour)

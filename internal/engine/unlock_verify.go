@@ -53,7 +53,7 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 	case u.sawLossLocked():
 		return unlockResult{progress: progressDone, err: e.explainLoss(why)}
 	case err != nil:
-		err = fmt.Errorf("the server did not confirm the release, which was a hand-off: %w", reqerr.Describe(err))
+		err = fmt.Errorf("the server did not confirm the release after a hand-off: %w", reqerr.Describe(err))
 		return unlockResult{progress: progressUnconfirmed, err: err}
 	default:
 		return unlockResult{progress: progressDone}

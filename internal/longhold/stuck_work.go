@@ -41,7 +41,7 @@ func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
 	if !late.logged && now.Sub(late.noticed) >= stuckAfter {
 		late.logged = true
 		resource, _ := seen.hold.Resource()
-		resource.Session.Events.WarnOfMany("more functions keep their locks after their contexts have ended",
+		resource.Session.Events.WarnOfMany("more functions are still holding locks after their contexts have ended",
 			"a function keeps its lock long after its context has ended; a goroutine dump of this process will show where it is stuck",
 			"lock", resource.Name, "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
 			"code", seen.site.Code, "error", links.WorkErr(), "next", inspectCommand(resource))

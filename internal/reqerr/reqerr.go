@@ -134,7 +134,7 @@ func Describe(err error) error {
 	case reply.Forbidden:
 		return &unavailableError{fmt.Errorf("the server's ACL denied the request; "+
 			"grant access to the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
-			"or use the narrower rule there for a tenant: %w", request.err)}
+			"or, for a tenant, use the narrower rule on that page: %w", request.err)}
 	case reply.UnknownCommand:
 		return &unavailableError{fmt.Errorf("the server lacks a command that locks need; "+
 			"compare its rename-command lines with the commands in docs/operations.md: %w", request.err)}

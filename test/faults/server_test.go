@@ -27,7 +27,7 @@ func TestHolderDoesNotBelieveInAFrozenServer(t *testing.T) {
 		until := hold.ValidUntil()
 		r.RequireLost(hold, "could not be renewed")
 		require.False(t, time.Now().Before(until))
-		r.RequireLost(fixed, "lease is over")
+		r.RequireLost(fixed, "lease expired")
 		began := time.Now()
 		require.ErrorIs(t, hold.Unlock(context.Background()), redlatch.ErrLost)
 		require.ErrorIs(t, fixed.Unlock(context.Background()), redlatch.ErrLost)

@@ -26,7 +26,7 @@ func TestEndOfAFixedLeaseNamesItsOption(t *testing.T) {
 			hold := r.Take(lock, redlatch.WithLease(time.Second))
 			time.Sleep(2 * time.Second)
 			require.ErrorIs(t, hold.Err(), redlatch.ErrLost, name)
-			require.ErrorContains(t, hold.Err(), "its lease is over, because a lease from WithLease is not renewed", name)
+			require.ErrorContains(t, hold.Err(), "its lease expired because a lease from WithLease is not renewed", name)
 
 			hold = r.Take(lock, redlatch.WithMaxHold(time.Second))
 			time.Sleep(time.Minute)
