@@ -1,13 +1,5 @@
 package config
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
-
-	"github.com/redlatch/redlatch/internal/clip"
-)
-
 // LoadShedding controls when the client drops calls that would not finish in time. The client can
 // delay new calls to an overloaded master, and can remove waiters from the queue of an overloaded
 // lock. Renewals, releases and re-entries are never dropped.
@@ -52,34 +44,16 @@ const (
 	ShedNever
 )
 
-var sheddingNames = [...]string{"auto", "when-slow", "never"}
+var sheddingNames = enum[LoadShedding]{"auto", "when-slow", "never"}
 
 // String returns auto, when-slow or never. Other values are shown as a number.
-func (s LoadShedding) String() string {
-	if !s.valid() {
-		return "LoadShedding(" + strconv.Itoa(int(s)) + ")"
-	}
-	return sheddingNames[s]
-}
+func (s LoadShedding) String() string { return sheddingNames.name(s) }
 
 // MarshalText returns auto, when-slow or never. Other values are an error.
-func (s LoadShedding) MarshalText() ([]byte, error) {
-	if !s.valid() {
-		return nil, fmt.Errorf("config: %v is not auto, when-slow or never", s)
-	}
-	return []byte(sheddingNames[s]), nil
-}
+func (s LoadShedding) MarshalText() ([]byte, error) { return sheddingNames.marshal(s) }
 
 // UnmarshalText parses auto, when-slow or never, in upper or lower case, so that the value can come
 // from a flag or a file. Any other text is an error and leaves s unchanged.
 func (s *LoadShedding) UnmarshalText(text []byte) error {
-	for i, name := range sheddingNames {
-		if strings.EqualFold(name, string(text)) {
-			*s = LoadShedding(i)
-			return nil
-		}
-	}
-	return fmt.Errorf("config: LoadShedding is %q; must be auto, when-slow or never", clip.Text(string(text)))
+	return sheddingNames.unmarshal(s, "LoadShedding", text)
 }
-
-func (s LoadShedding) valid() bool { return s >= 0 && int(s) < len(sheddingNames) }

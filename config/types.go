@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -55,37 +56,19 @@ const (
 	ShardedSubscriptionOff
 )
 
-var shardedNames = [...]string{"AUTO", "ON", "OFF"}
+var shardedNames = enum[ShardedSubscriptionMode]{"AUTO", "ON", "OFF"}
 
 // String returns Redisson's name for the mode: AUTO, ON or OFF. Other values are shown as a number.
-func (m ShardedSubscriptionMode) String() string {
-	if !m.valid() {
-		return "ShardedSubscriptionMode(" + strconv.Itoa(int(m)) + ")"
-	}
-	return shardedNames[m]
-}
+func (m ShardedSubscriptionMode) String() string { return shardedNames.name(m) }
 
 // MarshalText returns AUTO, ON or OFF. Other values are an error.
-func (m ShardedSubscriptionMode) MarshalText() ([]byte, error) {
-	if !m.valid() {
-		return nil, fmt.Errorf("config: %v is not AUTO, ON or OFF", m)
-	}
-	return []byte(shardedNames[m]), nil
-}
+func (m ShardedSubscriptionMode) MarshalText() ([]byte, error) { return shardedNames.marshal(m) }
 
 // UnmarshalText parses AUTO, ON or OFF, in upper or lower case. Any other text is an error and
 // leaves m unchanged.
 func (m *ShardedSubscriptionMode) UnmarshalText(text []byte) error {
-	for i, name := range shardedNames {
-		if strings.EqualFold(name, string(text)) {
-			*m = ShardedSubscriptionMode(i)
-			return nil
-		}
-	}
-	return fmt.Errorf("config: shardedSubscriptionMode is %q; must be AUTO, ON or OFF", clip.Text(string(text)))
+	return shardedNames.unmarshal(m, "shardedSubscriptionMode", text)
 }
-
-func (m ShardedSubscriptionMode) valid() bool { return m >= 0 && int(m) < len(shardedNames) }
 
 // SyncedSlaves specifies how many replicas must acknowledge an operation before it counts as done
 // (§12 of the [protocol]). Use one of the constants or SyncedSlavesAtLeast.
@@ -151,3 +134,35 @@ func (s SyncedSlaves) String() string {
 }
 
 func (s SyncedSlaves) valid() bool { return s >= SyncedSlavesOff && s <= maxSyncedSlaves }
+
+// enum has the names of the constants of T, which are numbered from 0.
+type enum[T ~int] []string
+
+func (e enum[T]) valid(v T) bool { return v >= 0 && int(v) < len(e) }
+
+// choices lists the names for an error message, as in "AUTO, ON or OFF".
+func (e enum[T]) choices() string { return strings.Join(e[:len(e)-1], ", ") + " or " + e[len(e)-1] }
+
+func (e enum[T]) name(v T) string {
+	if !e.valid(v) {
+		return reflect.TypeFor[T]().Name() + "(" + strconv.Itoa(int(v)) + ")"
+	}
+	return e[v]
+}
+
+func (e enum[T]) marshal(v T) ([]byte, error) {
+	if !e.valid(v) {
+		return nil, fmt.Errorf("config: %s is not %s", e.name(v), e.choices())
+	}
+	return []byte(e[v]), nil
+}
+
+func (e enum[T]) unmarshal(into *T, setting string, text []byte) error {
+	for i, name := range e {
+		if strings.EqualFold(name, string(text)) {
+			*into = T(i)
+			return nil
+		}
+	}
+	return fmt.Errorf("config: %s is %q; must be %s", setting, clip.Text(string(text)), e.choices())
+}

@@ -36,7 +36,7 @@
 //
 // One javafile.Budget pays for a whole load, in which the files may be read several times: with
 // each inactive profile, for example. Each loop whose length the input multiplies must call Spend.
-// config/limits_test.go has a file for each way to multiply, and its benchmark shows the costs.
+// test/limits has a file for each way to multiply, and its benchmark shows the costs.
 //
 // # Terms
 //

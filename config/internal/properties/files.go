@@ -51,7 +51,12 @@ func (f Files) Start() *Sources {
 	}
 	env := f.Environment()
 	f.Spend(javafile.OnLookUps, len(env), 500)
-	return &Sources{Above: []*Document{system}, Env: FromEnv(env), Budget: f.Budget}
+	variables := map[string][]Property{}
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		p := Property{Position: javafile.Position{Key: "$" + name}, Text: env[name]}
+		variables[javafile.EnvName(name)] = append(variables[javafile.EnvName(name)], p)
+	}
+	return &Sources{Above: []*Document{system}, Env: variables, Budget: f.Budget}
 }
 
 // IsLoaded reports whether path refers to the main file.

@@ -2,7 +2,6 @@ package properties
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,15 +17,6 @@ type Sources struct {
 	Files []*Document           // lowest precedence first
 
 	*javafile.Budget
-}
-
-// FromEnv converts environment variables to the form of Sources.Env.
-func FromEnv(env map[string]string) map[string][]Property {
-	all := map[string][]Property{}
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		all[javafile.EnvName(name)] = append(all[javafile.EnvName(name)], Property{Position: javafile.Position{Key: "$" + name}, Text: env[name]})
-	}
-	return all
 }
 
 // Source is a property source. It returns all its properties that match a name under relaxed

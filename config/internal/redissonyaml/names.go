@@ -42,12 +42,6 @@ func (r *Reader) UnknownMapper(at javafile.Position, what string) {
 	r.File.NameMapper = NameMapper{at: at, Unknown: &javafile.Fault{Field: at.String(), Value: what, Allowed: advice, Sentence: true}}
 }
 
-func (r *Reader) warnOfMapper() {
-	if m := r.File.NameMapper; m.Unknown != nil {
-		r.Warn(m.at, m.Unknown.Value+"; "+m.Unknown.Allowed)
-	}
-}
-
 // readCodec reads the codec's class from a YAML tag, or from the key "class" in Redisson 3's JSON
 // format.
 func (r *Reader) readCodec(v yamltree.Value) {

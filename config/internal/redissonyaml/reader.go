@@ -55,7 +55,9 @@ func (r *Reader) Files(text string) properties.Files {
 // Finish returns the settings. If there are faults, the File still has the valid settings.
 func (r *Reader) Finish() File {
 	javafile.AtMost(maxAddresses, len(r.File.Addresses), "addresses")
-	r.warnOfMapper()
+	if m := r.File.NameMapper; m.Unknown != nil {
+		r.Warn(m.at, m.Unknown.Value+"; "+m.Unknown.Allowed)
+	}
 	return r.File
 }
 

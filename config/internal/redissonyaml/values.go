@@ -25,25 +25,22 @@ func (r *Reader) text(v yamltree.Value) (string, bool) {
 		return "", false
 	}
 	r.Spend(javafile.OnLookUps, 20+len(text), 20+len(r.missing))
-	if v.Final {
-		if !r.Sure(v.Position, v.Unknown) {
+	p := properties.Property{Position: v.Position, Text: text}
+	switch {
+	case v.Final:
+		p.Unknown = v.Unknown
+	case r.placeholders != nil:
+		p = r.placeholders.Resolved(p)
+	default:
+		p.Unknown = r.unknownIn(p)
+		if m := springVariable.FindStringSubmatch(p.Text); m != nil && p.Known() {
+			if !r.springForm { // one message is enough
+				r.Refuse(v.Position, "has ${"+m[1]+":…}, which is Spring syntax",
+					"write ${"+m[1]+":-default}, because Redisson requires \":-\" before each default in this file")
+			}
+			r.springForm = true
 			return "", false
 		}
-		return text, true
-	}
-	p := properties.Property{Position: v.Position, Text: text}
-	if r.placeholders != nil {
-		p = r.placeholders.Resolved(p)
-	} else {
-		p.Unknown = r.unknownIn(p)
-	}
-	if m := springVariable.FindStringSubmatch(p.Text); m != nil && p.Known() && r.placeholders == nil {
-		if !r.springForm { // one message is enough
-			r.Refuse(v.Position, "has ${"+m[1]+":…}, which is Spring syntax",
-				"write ${"+m[1]+":-default}, because Redisson requires \":-\" before each default in this file")
-		}
-		r.springForm = true
-		return "", false
 	}
 	if !r.Sure(p.Position, p.Unknown) {
 		return "", false
@@ -135,24 +132,20 @@ func number(low int64, of func(*File) *Setting[int]) func(*Reader, yamltree.Valu
 
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
-// millis returns a reader for a time in milliseconds. It rejects 0, which in a Config would select
-// the default.
-func millis(of func(*File) *Setting[time.Duration]) func(*Reader, yamltree.Value) {
-	return func(r *Reader, v yamltree.Value) { r.millis(v, 1, of(&r.File)) }
-}
-
-// millisOrZero is like millis, for settings where Redisson allows 0. It ignores 0 with a warning.
-func millisOrZero(of func(*File) *Setting[time.Duration]) func(*Reader, yamltree.Value) {
-	return func(r *Reader, v yamltree.Value) { r.millis(v, 0, of(&r.File)) }
-}
-
-func (r *Reader) millis(v yamltree.Value, low int64, into *Setting[time.Duration]) {
-	switch n, ok := r.integer(v, " of milliseconds", low, maxMillis); {
-	case !ok:
-	case n == 0:
-		r.Warn(v.Position, "0 is ignored, and the default is used")
-	default:
-		set(r, into, v, time.Duration(n)*time.Millisecond)
+// millis returns a reader for a time of at least low milliseconds. In a Config, 0 would select the
+// default, so low is 1 unless Redisson allows 0. The reader then ignores 0 with a warning. low is
+// -1 for the DNS monitoring interval, where -1 means off.
+func millis(low int64, of func(*File) *Setting[time.Duration]) func(*Reader, yamltree.Value) {
+	return func(r *Reader, v yamltree.Value) {
+		switch n, ok := r.integer(v, " of milliseconds", low, maxMillis); {
+		case !ok:
+		case n != 0:
+			set(r, of(&r.File), v, time.Duration(n)*time.Millisecond)
+		case low < 0:
+			r.Warn(v.Position, "0 is ignored, and the default is used; use -1 to disable monitoring")
+		default:
+			r.Warn(v.Position, "0 is ignored, and the default is used")
+		}
 	}
 }
 
@@ -271,18 +264,6 @@ func (r *Reader) readAddresses(v yamltree.Value) {
 func (r *Reader) readShardedSubscriptionMode(v yamltree.Value) {
 	if text, given := r.text(v); given {
 		set(r, &r.File.ShardedSubscriptionMode, v, text)
-	}
-}
-
-// readDNSMonitoringInterval reads the interval, where -1 means off. Redisson accepts 0, so 0 only
-// causes a warning.
-func (r *Reader) readDNSMonitoringInterval(v yamltree.Value) {
-	switch n, ok := r.integer(v, " of milliseconds", -1, maxMillis); {
-	case !ok:
-	case n == 0:
-		r.Warn(v.Position, "0 is ignored, and the default is used; use -1 to disable monitoring")
-	default:
-		set(r, &r.File.DNSMonitoringInterval, v, time.Duration(n)*time.Millisecond)
 	}
 }
 

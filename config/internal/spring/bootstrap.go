@@ -82,13 +82,9 @@ func (r *service) loadBootstrap(f fileSet, profiles []string) []*properties.Docu
 
 // lockIdentityKeys returns the keys that select the server and the database. It omits the
 // credentials, which a Go program may set itself.
-func lockIdentityKeys() (keys []string) {
-	for _, key := range slices.Concat(serverKeys, []string{"redisson.config", "redisson.file"}) {
-		if key != "username" && key != "password" {
-			keys = append(keys, key)
-		}
-	}
-	return keys
+func lockIdentityKeys() []string {
+	keys := slices.Concat(serverKeys, []string{"redisson.config", "redisson.file"})
+	return slices.DeleteFunc(keys, func(key string) bool { return key == "username" || key == "password" })
 }
 
 // usesProfile reports whether activating the given profiles would change the server, the database

@@ -30,8 +30,6 @@ type serverImport struct {
 	wasOff bool   // the import was optional and disabled when read; a profile can still enable it
 }
 
-func (r *service) isOff(key string) bool { return isOff(r.sources, key) }
-
 func isOff(in *properties.Sources, key string) bool {
 	p := in.Get(key)
 	return p.Known() && strings.EqualFold(strings.TrimSpace(p.Text), "false")
@@ -48,7 +46,7 @@ func (r *service) adviseFetching(key string) string {
 // has supplied FileOptions.Fetched.
 func (r *service) checkServerImports() {
 	for _, i := range r.servers {
-		if r.Fetched == "" && (!i.wasOff || !r.isOff(i.key)) {
+		if r.Fetched == "" && (!i.wasOff || !isOff(r.sources, i.key)) {
 			r.Refuse(i.Position, takesFromServer, r.adviseFetching(i.key))
 		}
 	}
