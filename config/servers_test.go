@@ -193,8 +193,8 @@ func TestAddressAndFieldsMustNotContradict(t *testing.T) {
 	}{
 		{config.Config{Servers: base, Username: "other"}, "Username is different from the one in the address"},
 		{config.Config{Servers: base, Password: "hunter3"}, "Password is different from the one in the address"},
-		{config.Config{Servers: base, Database: 4}, "Database is 4 but 3 in the address"},
-		{config.Config{Servers: config.Single("redis://h:1/0"), Database: 4}, "Database is 4 but 0 in the address"},
+		{config.Config{Servers: base, Database: 4}, "Database is 4, but the address specifies 3"},
+		{config.Config{Servers: config.Single("redis://h:1/0"), Database: 4}, "Database is 4, but the address specifies 0"},
 		{config.Config{Servers: base, TLS: tls13}, "TLS is set, but the address is redis://h:1"},
 		{config.Config{Servers: config.Single("redis+uds:///s"), TLS: tls13}, "TLS is set"},
 		{config.Config{Servers: config.Cluster("a:1", "redis://b"), TLS: tls13}, "TLS is set"},

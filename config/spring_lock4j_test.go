@@ -13,7 +13,7 @@ func TestPrefixOfLock4jIsAWarning(t *testing.T) {
 	const shop = `begin with "shop:"`
 	plain := application(starterKeys)
 	for _, s := range []springtest.Service{
-		{Name: "hyphens", Warns: "line 2: lock4j.lock-key-prefix: makes @Lock4j lock names that " + shop, Files: application(starterKeys + "lock4j: {lock-key-prefix: shop}")},
+		{Name: "hyphens", Warns: "line 2: lock4j.lock-key-prefix: makes @Lock4j use lock names that " + shop, Files: application(starterKeys + "lock4j: {lock-key-prefix: shop}")},
 		{Name: "camel case", Warns: shop, Files: application(starterKeys + "lock4j.lockKeyPrefix: shop")},
 		{Name: "underscores", Warns: shop, Files: application(starterKeys + "lock4j.lock_key_prefix: shop")},
 		{Name: "properties", Warns: shop, Files: files{"application.yml": starterKeys, "application.properties": "lock4j.lock-key-prefix=shop"}},
