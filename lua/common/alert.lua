@@ -11,7 +11,6 @@
 -- Java: The script publishes "1" and then "0", which together wake all of Redisson's waiters. They
 -- would otherwise sleep for the old, longer TTL.
 
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
 if redis.call('exists', KEYS[1]) == 1 then -- only a held lock has a new TTL; a release wakes the waiters itself
     publishToAll(ARGV[1])

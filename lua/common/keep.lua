@@ -21,7 +21,6 @@
 -- Java: Redisson sees a lock that stays busy under a new owner. The script publishes "1" and then
 -- "0", which together wake all of Redisson's waiters.
 
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
 --- @include fragments/pass_hold.lua
 local from, to, lease, commands, strict = ARGV[1], ARGV[2], ARGV[3], ARGV[4], ARGV[5] == '1'

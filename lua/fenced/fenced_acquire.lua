@@ -26,8 +26,6 @@ local vacant = redis.call('exists', KEYS[1], KEYS[3]) == 0
 local lease, owner = ARGV[1], ARGV[2]
 
 if not vacant then
-    --- @include fragments/of_lock.lua
-    --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
     local strict = ARGV[3] == '1'
     local fields = redis.call('hlen', KEYS[1])

@@ -14,8 +14,6 @@
 
 local fields = redis.call('hlen', KEYS[1])
 if fields > 0 then
-    --- @include fragments/of_lock.lua
-    --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
     return isLock(fields, true) and -1 or refuse(kind(fields))
 end

@@ -1,5 +1,5 @@
--- isLock reports whether the hash KEYS[1] is a lock. length is its number of fields. The script
--- must include of_lock.lua first.
+--- @include fragments/of_lock.lua
+-- isLock reports whether the hash KEYS[1] is a lock. length is its number of fields.
 --
 -- Reading all fields of a big hash is slow, so isLock guesses from the TTL in two cases. It returns
 -- false for a hash with over 1000 fields and no TTL. If glance is true, it returns true for a hash

@@ -1,5 +1,5 @@
--- publishToAll wakes all waiters, and returns the same results as publish. The script must include
--- publish.lua first.
+--- @include fragments/publish.lua
+-- publishToAll wakes all waiters, and returns the same results as publish.
 --
 -- Redisson needs two messages. "1" wakes all waiters that are already asleep. A waiter that is just
 -- about to sleep misses "1", and would sleep for the lock's old TTL. So "0" follows, which Redisson

@@ -33,8 +33,6 @@ local lease, owner, prefix = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 -- field, and a read/write lock has the field "mode".
 local fields = redis.call('hlen', KEYS[1])
 if fields > 0 then
-    --- @include fragments/of_lock.lua
-    --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
     if fields == 1 or redis.call('hexists', KEYS[1], 'mode') == 1 then
         return refuse(kind(fields))

@@ -16,10 +16,7 @@
 -- Java: Redisson finds the values free. The message 1 wakes all of its sleeping waiters, and the
 -- message 0 then reaches a waiter that was about to sleep.
 
---- @include fragments/of_lock.lua
---- @include fragments/kind.lua
 --- @include fragments/refuse.lua
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
 --- @include fragments/now.lua
 local latest, commands = tonumber(ARGV[1]), ARGV[2]

@@ -10,7 +10,6 @@
 --
 -- Java: Redisson sees no change. Its owners are listed like any others.
 
---- @include fragments/of_lock.lua
 --- @include fragments/kind.lua
 --- @include fragments/now.lua
 local what = redis.call('type', KEYS[1]).ok

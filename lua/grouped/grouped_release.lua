@@ -19,7 +19,6 @@
 -- another value. So the script first publishes 1, which wakes all sleeping waiters, and then 0,
 -- which reaches a waiter that is about to sleep.
 
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
 --- @include grouped/fragments/set_group.lua
 --- @include fragments/now.lua

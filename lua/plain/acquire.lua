@@ -30,8 +30,6 @@ local vacant = redis.call('exists', KEYS[1], KEYS[2]) == 0
 local lease, owner = ARGV[1], ARGV[2]
 
 if not vacant then
-    --- @include fragments/of_lock.lua
-    --- @include fragments/kind.lua
     --- @include fragments/refuse.lua
     local strict = ARGV[3] == '1'
     local fields = redis.pcall('hlen', KEYS[1])

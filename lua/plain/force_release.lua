@@ -16,8 +16,6 @@
 -- Java: Redisson sees the same effect as from its own forceUnlock. The hash is deleted, and the
 -- release message "0" wakes one waiter in each process.
 
---- @include fragments/of_lock.lua
---- @include fragments/kind.lua
 --- @include fragments/refuse.lua
 --- @include fragments/publish.lua
 --- @include fragments/now.lua

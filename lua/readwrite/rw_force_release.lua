@@ -21,10 +21,7 @@
 
 local latest, verbs, side, word, strict = tonumber(ARGV[1]), ARGV[2], ARGV[3], ARGV[4], ARGV[5] == '1'
 
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
---- @include fragments/of_lock.lua
---- @include fragments/kind.lua
 --- @include fragments/refuse.lua
 --- @include fragments/now.lua
 local fields, mode = redis.call('hlen', KEYS[1]), redis.call('hget', KEYS[1], 'mode')

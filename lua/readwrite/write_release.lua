@@ -19,7 +19,6 @@
 -- the whole TTL. This script wakes them, because they can now get the lock. That is safe, because a
 -- woken waiter only tries again.
 
---- @include fragments/publish.lua
 --- @include fragments/publish_to_all.lua
 local writer, left, ttl, verbs = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
 

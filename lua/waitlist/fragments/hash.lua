@@ -24,13 +24,6 @@ if isReaderWithoutCheck then
     --- @include waitlist/fragments/fast_path.lua
 end
 
---- @include waitlist/fragments/store.lua
---- @include waitlist/fragments/publish.lua
---- @include waitlist/fragments/request.lua
---- @include waitlist/fragments/unlisted.lua
---- @include waitlist/fragments/order.lua
---- @include waitlist/fragments/enter.lua
---- @include waitlist/fragments/record.lua
 --- @include waitlist/fragments/attempt.lua
 -- Returns the state of the lock, with the fields that attemptInOrder describes.
 local function readLock()

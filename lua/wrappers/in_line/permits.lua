@@ -10,13 +10,6 @@ local function isGrant(reply)
 end
 
 --- @include waitlist/fragments/fast_path.lua
---- @include waitlist/fragments/store.lua
---- @include waitlist/fragments/publish.lua
---- @include waitlist/fragments/request.lua
---- @include waitlist/fragments/unlisted.lua
---- @include waitlist/fragments/order.lua
---- @include waitlist/fragments/enter.lua
---- @include waitlist/fragments/record.lua
 --- @include waitlist/fragments/attempt.lua
 -- Returns the state of the semaphore, with the fields that attemptInOrder describes.
 local function readSemaphore(waiter)
