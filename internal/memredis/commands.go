@@ -1,6 +1,7 @@
 package memredis
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -58,27 +59,27 @@ func keyCommands() []command {
 		{"incrby", 3, true, incrby, nil},
 
 		{"hset", -4, true, hset, nil},
-		{"hget", 3, false, hget, nil},
-		{"hmget", -3, false, hmget, nil},
-		{"hdel", -3, true, hdel, nil},
-		{"hexists", 3, false, hexists, nil},
-		{"hlen", 2, false, hlen, nil},
-		{"hkeys", 2, false, hkeys, nil},
-		{"hgetall", 2, false, hgetall, nil},
+		{"hget", 3, false, query(hget), nil},
+		{"hmget", -3, false, query(hmget), nil},
+		{"hdel", -3, true, removeEach((*hash).remove), nil},
+		{"hexists", 3, false, query(hexists), nil},
+		{"hlen", 2, false, query(hlen), nil},
+		{"hkeys", 2, false, query(hkeys), nil},
+		{"hgetall", 2, false, query(hgetall), nil},
 
 		{"rpush", -3, true, rpush, nil},
 		{"lpop", 2, true, lpop, nil},
-		{"llen", 2, false, llen, nil},
+		{"llen", 2, false, query(llen), nil},
 		{"lindex", 3, false, lindex, nil},
 		{"lrange", 4, false, lrange, nil},
 		{"lrem", 4, true, lrem, nil},
 
 		{"zadd", -4, true, zadd, nil},
 		{"zincrby", 4, true, zincrby, nil},
-		{"zrem", -3, true, zrem, nil},
-		{"zcard", 2, false, zcard, nil},
+		{"zrem", -3, true, removeEach((*sortedSet).remove), nil},
+		{"zcard", 2, false, query(zcard), nil},
 		{"zcount", 4, false, zcount, nil},
-		{"zscore", 3, false, zscore, nil},
+		{"zscore", 3, false, query(zscore), nil},
 		{"zrange", -4, false, zrange, nil},
 	}
 }
@@ -108,6 +109,38 @@ func serverCommands() []command {
 	}
 }
 
+// query makes a command that reads the collection at its key. run gets the arguments after the key,
+// and an empty collection if the key is missing.
+func query[T any](run func(collection *T, args []string) any) func(*Server, []string) any {
+	return func(s *Server, args []string) any {
+		collection, right := readValue[*T](s, args[0])
+		if !right {
+			return wrongType
+		}
+		return run(cmp.Or(collection, new(T)), args[1:])
+	}
+}
+
+// removeEach makes a command that removes the named items from the collection at its key.
+func removeEach[T any](remove func(collection *T, name string) bool) func(*Server, []string) any {
+	return func(s *Server, args []string) any {
+		collection, right := readValue[*T](s, args[0])
+		if collection == nil {
+			return replyForMissing(right, int64(0))
+		}
+		removed := 0
+		for _, name := range args[1:] {
+			if remove(collection, name) {
+				removed++
+			}
+		}
+		if removed > 0 {
+			s.finishWrite(args[0])
+		}
+		return intReply(removed)
+	}
+}
+
 const (
 	syntaxError = failure("ERR syntax error")
 	notInteger  = failure("ERR value is not an integer or out of range")
@@ -134,15 +167,7 @@ func del(s *Server, keys []string) any {
 	return intReply(n)
 }
 
-func exists(s *Server, keys []string) any {
-	n := 0
-	for _, key := range keys {
-		if s.findKeyData(key) != nil {
-			n++
-		}
-	}
-	return intReply(n)
-}
+func exists(s *Server, keys []string) any { return intReply(len(keys) - s.missing(keys)) }
 
 func typeOf(s *Server, args []string) any {
 	e := s.findKeyData(args[0])
@@ -290,7 +315,7 @@ func rpush(s *Server, args []string) any {
 
 func lpop(s *Server, args []string) any {
 	l, right := readValue[*list](s, args[0])
-	if l == nil || !right {
+	if l == nil {
 		return replyForMissing(right, nil)
 	}
 	first := l.items[0]
@@ -308,13 +333,7 @@ func replyForMissing(right bool, reply any) any {
 	return reply
 }
 
-func llen(s *Server, args []string) any {
-	l, right := readValue[*list](s, args[0])
-	if l == nil {
-		return replyForMissing(right, int64(0))
-	}
-	return intReply(len(l.items))
-}
+func llen(l *list, _ []string) any { return intReply(len(l.items)) }
 
 func lindex(s *Server, args []string) any {
 	l, right := readValue[*list](s, args[0])

@@ -25,74 +25,29 @@ func hset(s *Server, args []string) any {
 	return intReply(added)
 }
 
-func hget(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, nil)
-	}
-	return h.get(args[1])
-}
-
-func (h *hash) get(field string) any {
-	if value, found := h.values[field]; found {
+func hget(h *hash, args []string) any {
+	if value, found := h.values[args[0]]; found {
 		return value.text
 	}
 	return nil
 }
 
-func hmget(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if !right {
-		return wrongType
-	}
-	reply := make([]any, len(args)-1)
-	for i, field := range args[1:] {
-		if h != nil {
-			reply[i] = h.get(field)
-		}
+func hmget(h *hash, fields []string) any {
+	reply := make([]any, len(fields))
+	for i, field := range fields {
+		reply[i] = hget(h, []string{field})
 	}
 	return reply
 }
 
-func hdel(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, int64(0))
-	}
-	removed := 0
-	for _, field := range args[1:] {
-		if h.remove(field) {
-			removed++
-		}
-	}
-	if removed > 0 {
-		s.finishWrite(args[0])
-	}
-	return intReply(removed)
-}
-
-func hexists(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, int64(0))
-	}
-	_, found := h.values[args[1]]
+func hexists(h *hash, args []string) any {
+	_, found := h.values[args[0]]
 	return boolReply(found)
 }
 
-func hlen(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, int64(0))
-	}
-	return intReply(len(h.values))
-}
+func hlen(h *hash, _ []string) any { return intReply(len(h.values)) }
 
-func hkeys(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, []any{})
-	}
+func hkeys(h *hash, _ []string) any {
 	reply := make([]any, len(h.values))
 	for i, field := range h.fields() {
 		reply[i] = field
@@ -100,11 +55,7 @@ func hkeys(s *Server, args []string) any {
 	return reply
 }
 
-func hgetall(s *Server, args []string) any {
-	h, right := readValue[*hash](s, args[0])
-	if h == nil {
-		return replyForMissing(right, pairs{})
-	}
+func hgetall(h *hash, _ []string) any {
 	reply := make(pairs, 0, 2*len(h.values))
 	for _, field := range h.fields() {
 		reply = append(reply, field, h.values[field].text)
@@ -168,30 +119,7 @@ func zincrby(s *Server, args []string) any {
 	return double(by)
 }
 
-func zrem(s *Server, args []string) any {
-	z, right := readValue[*sortedSet](s, args[0])
-	if z == nil {
-		return replyForMissing(right, int64(0))
-	}
-	removed := 0
-	for _, member := range args[1:] {
-		if z.remove(member) {
-			removed++
-		}
-	}
-	if removed > 0 {
-		s.finishWrite(args[0])
-	}
-	return intReply(removed)
-}
-
-func zcard(s *Server, args []string) any {
-	z, right := readValue[*sortedSet](s, args[0])
-	if z == nil {
-		return replyForMissing(right, int64(0))
-	}
-	return intReply(len(z.members))
-}
+func zcard(z *sortedSet, _ []string) any { return intReply(len(z.members)) }
 
 // zcount knows inclusive bounds alone.
 func zcount(s *Server, args []string) any {
@@ -221,12 +149,8 @@ func zrangeByScore(s *Server, args []string) any {
 	return members
 }
 
-func zscore(s *Server, args []string) any {
-	z, right := readValue[*sortedSet](s, args[0])
-	if z == nil {
-		return replyForMissing(right, nil)
-	}
-	if i := z.find(args[1]); i >= 0 {
+func zscore(z *sortedSet, args []string) any {
+	if i := z.find(args[0]); i >= 0 {
 		return double(z.members[i].score)
 	}
 	return nil

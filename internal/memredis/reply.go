@@ -60,9 +60,10 @@ func encode(b []byte, reply any, version int) []byte {
 	case noReply:
 		return b
 	case nil:
+		if version < 3 { // the older protocol sends nil as a null string
+			return line('$', "-1")
+		}
 		return line('_', "")
-	case nullString:
-		return line('$', "-1")
 	case status:
 		return line('+', string(r))
 	case failure:
@@ -86,14 +87,9 @@ func encode(b []byte, reply any, version int) []byte {
 	panic("memredis: a reply of a type that encode does not know")
 }
 
-// nullString is how a client of the older protocol gets nil.
-type nullString struct{}
-
 // asRESP2 is a reply for clients of the older protocol, which has fewer types.
 func asRESP2(reply any) any {
 	switch r := reply.(type) {
-	case nil:
-		return nullString{}
 	case double:
 		return formatDouble(float64(r))
 	case pairs:

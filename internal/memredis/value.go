@@ -1,6 +1,7 @@
 package memredis
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -101,13 +102,7 @@ func (z *sortedSet) remove(name string) bool {
 func (z *sortedSet) set(name string, score float64) (added bool) {
 	added = !z.remove(name)
 	i, _ := slices.BinarySearchFunc(z.members, scored{name, score}, func(a, b scored) int {
-		switch {
-		case a.score < b.score || a.score == b.score && a.name < b.name:
-			return -1
-		case a == b:
-			return 0
-		}
-		return 1
+		return cmp.Or(cmp.Compare(a.score, b.score), cmp.Compare(a.name, b.name))
 	})
 	z.members = slices.Insert(z.members, i, scored{name, score})
 	return added
