@@ -73,7 +73,7 @@ var lossRules = []rule{
 		"if moved {", "if !OUT && moved {",
 	},
 	{
-		"flush: a permit is a witness only since its move", "semaphore/record.go",
+		"flush: a permit is a witness only since its move", "semaphore/hold.go",
 		"if moved {", "if !OUT && moved {",
 	},
 	{
