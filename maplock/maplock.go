@@ -52,14 +52,14 @@ func Of[V codec.Value](client *redlatch.Client, collection string, c codec.Codec
 // Lock returns the key's plain lock, like Redisson's getLock(key). It does not acquire the lock.
 func (k Key) Lock(opts ...rlock.Option) *rlock.Lock {
 	l := rlock.New(k.client, k.name("lock"), opts...)
-	k.refuseIfInvalid(l)
+	ref.LockOf(l).Invalidate(k.invalid)
 	return l
 }
 
 // FairLock returns the key's fair lock, like Redisson's getFairLock(key).
 func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 	l := fairlock.New(k.client, k.name("fairlock"), opts...)
-	k.refuseIfInvalid(l)
+	ref.LockOf(l).Invalidate(k.invalid)
 	return l
 }
 
@@ -67,7 +67,8 @@ func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 // the options of [rwlock.New].
 func (k Key) ReadWriteLock(opts ...func(*rwlock.Lock)) *rwlock.Lock {
 	l := rwlock.New(k.client, k.name("rw_lock"), opts...)
-	k.refuseIfInvalid(l.Read(), l.Write())
+	ref.LockOf(l.Read()).Invalidate(k.invalid)
+	ref.LockOf(l.Write()).Invalidate(k.invalid)
 	return l
 }
 
@@ -100,13 +101,4 @@ func (k Key) name(kind string) string {
 		return k.collection
 	}
 	return k.stem + ":" + kind
-}
-
-func (k Key) refuseIfInvalid(locks ...redlatch.Locker) {
-	if k.invalid == nil {
-		return
-	}
-	for _, l := range locks {
-		ref.LockOf(l).Invalidate(k.invalid)
-	}
 }

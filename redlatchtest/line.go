@@ -61,10 +61,8 @@ func (l *line) Read(b []byte) (int, error) {
 // ends before.
 func (l *line) wait(due time.Time) bool {
 	if pause := time.Until(due); pause > 0 {
-		timer := time.NewTimer(pause)
-		defer timer.Stop()
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-l.closed:
 			return false
 		}
