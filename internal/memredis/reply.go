@@ -84,7 +84,7 @@ func encode(b []byte, reply any, version int) []byte {
 	case push:
 		return many('>', len(r), r)
 	}
-	panic("memredis: a reply of a type that encode does not know")
+	panic("memredis: cannot encode a reply of an unknown type")
 }
 
 // asRESP2 is a reply for clients of the older protocol, which has fewer types.

@@ -9,7 +9,7 @@ import (
 // maxLength bounds what a request may say of its own length.
 const maxLength = 512 << 20
 
-var errProtocol = errors.New("memredis: the bytes are no request of the Redis protocol")
+var errProtocol = errors.New("memredis: the request violates the Redis protocol")
 
 // requestReader splits the bytes of a connection into requests, each a list of strings. It keeps
 // the words of an incomplete request, so that a long request is parsed only once.
