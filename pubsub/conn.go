@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +10,6 @@ import (
 
 	"github.com/redlatch/redlatch/internal/reply"
 )
-
-// dialer is Options.Connect.
-type dialer = func(context.Context) (rueidis.DedicatedClient, func(), error)
 
 // conn is a dedicated connection with the link's hooks. It sends one command per channel, so that
 // the server can refuse each channel separately, and sends them together.
@@ -107,12 +105,7 @@ func (c *conn) unsubscribe(name string) rueidis.Completed {
 }
 
 // because returns why ctx ended, instead of rueidis's bare "context canceled".
-func because(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); cause != nil {
-		return cause
-	}
-	return err
-}
+func because(ctx context.Context, err error) error { return cmp.Or(context.Cause(ctx), err) }
 
 // closedBecause says why a connection ended. rueidis does not always know.
 func closedBecause(err error) error {

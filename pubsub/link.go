@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,13 +41,12 @@ const (
 // the hooks in state.go. Both use Hub.mu.
 type link struct {
 	hub     *Hub
-	dialer  dialer
+	dialer  func(context.Context) (rueidis.DedicatedClient, func(), error) // Options.Connect
 	log     *slog.Logger
 	changed func(lost error, after time.Duration)
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	work    chan struct{} // capacity one: there may be something to do
-	done    chan struct{} // closed when run has ended
 	sharded bool
 
 	// Guarded by hub.mu. A channel is in at most one list, and in none while its command is on its
@@ -74,16 +74,12 @@ func newLink(h *Hub, o Options) *link {
 	l := &link{
 		hub:          h,
 		dialer:       o.Connect,
-		log:          o.Logger,
+		log:          cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
 		changed:      o.Changed,
 		work:         make(chan struct{}, 1),
-		done:         make(chan struct{}),
 		sharded:      o.Sharded,
 		connectPacer: newPacer(o.Retry),
 		retryPacer:   newPacer(o.Retry),
-	}
-	if l.log == nil {
-		l.log = slog.New(slog.DiscardHandler)
 	}
 	if l.changed == nil {
 		l.changed = func(error, time.Duration) {}
@@ -97,7 +93,6 @@ func (l *link) notify() { chans.Notify(l.work) }
 
 // run owns the connection. It ends with Close.
 func (l *link) run() {
-	defer close(l.done)
 	for l.awaitWork() {
 		c, err := l.connect()
 		if err != nil {
@@ -127,7 +122,7 @@ func (l *link) use(c *conn) {
 		return
 	}
 	if time.Since(since) >= steady {
-		l.connectPacer.reset()
+		l.connectPacer.Reset()
 	}
 	l.retryAt = time.Time{}
 	l.failed("lost the connection for lock messages", err, wanted > 0, slog.Int("channels", wanted))
@@ -242,7 +237,7 @@ func (l *link) planRetry(now time.Time) {
 		l.retryAt = time.Time{}
 	case l.retryAt.IsZero():
 		if now.Sub(l.retried) >= steady {
-			l.retryPacer.reset()
+			l.retryPacer.Reset()
 		}
 		l.retryAt = now.Add(l.retryPacer.next())
 	}
@@ -452,11 +447,9 @@ func (l *link) closeConn(c *conn) {
 
 // sleep waits for d, or until done is closed.
 func sleep(done <-chan struct{}, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-done:
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
 

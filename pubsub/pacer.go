@@ -11,8 +11,9 @@ const (
 	maxPause   = 2 * time.Second
 )
 
-// pacer gives the pauses between attempts. It is for one goroutine.
-type pacer struct{ schedule backoff.BackOff }
+// pacer gives the pauses between attempts. Reset starts again with the shortest pause. A pacer is
+// for one goroutine.
+type pacer struct{ backoff.BackOff }
 
 func newPacer(schedule func() backoff.BackOff) pacer {
 	if schedule == nil {
@@ -24,16 +25,13 @@ func newPacer(schedule func() backoff.BackOff) pacer {
 // next is the pause before the next attempt. A schedule that ends starts again after maxPause: the
 // Hub does not give up while there are members.
 func (p *pacer) next() time.Duration {
-	pause := p.schedule.NextBackOff()
+	pause := p.NextBackOff()
 	if pause == backoff.Stop {
-		p.schedule.Reset()
+		p.Reset()
 		return maxPause
 	}
 	return pause
 }
-
-// reset starts again with the shortest pause.
-func (p *pacer) reset() { p.schedule.Reset() }
 
 // defaultRetry is what Options.Retry documents.
 func defaultRetry() backoff.BackOff {

@@ -87,9 +87,7 @@ func (e *Evidence) update(r Scan[View], forget time.Duration) (*Evidence, error)
 	if next.repeatedBy(anew) {
 		return next, nil
 	}
-	if next.Doubted = e.Doubted; next.Doubted.IsZero() {
-		next.Doubted = r.Began
-	}
+	next.Doubted = cmp.Or(e.Doubted, r.Began)
 	over := r.Ended.Sub(next.Doubted) >= forget
 	switch {
 	case over && len(anew.homes) > 0 && (anew.OfCluster() || Quorum(len(ours), len(e.Servers))):
@@ -306,4 +304,14 @@ func (e *Evidence) masterNamedBy(ours []View) bool {
 	return slices.ContainsFunc(e.Claims, func(c Claim) bool {
 		return c.InForce && slices.ContainsFunc(ours, func(v View) bool { return v.Names(c.Master) })
 	})
+}
+
+// Draft is a layout by addresses.
+type Draft struct {
+	Masters []string // in ascending order, so that two equal layouts are equal
+	Slots   []uint16 // for each slot, one more than the index of its master; 0 is nobody. Nil: one serves all
+}
+
+func (d Draft) same(other Draft) bool {
+	return slices.Equal(d.Masters, other.Masters) && slices.Equal(d.Slots, other.Slots)
 }

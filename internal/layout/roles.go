@@ -68,10 +68,7 @@ func (now *Mastership) Next(r Scan[Role], timeout, forget time.Duration) (*Maste
 // majority for another one.
 func (now *Mastership) doubt(known Role, r Scan[Role], timeout, forget time.Duration) (*Mastership, error) {
 	best, followers := mostFollowed(r.Replies)
-	next := &Mastership{now.Master, now.doubted}
-	if next.doubted.IsZero() {
-		next.doubted = r.Began
-	}
+	next := &Mastership{now.Master, cmp.Or(now.doubted, r.Began)}
 	silence := r.Ended.Sub(next.doubted)
 	if known.Master && silence < forget { // a new client would take another one
 		return &Mastership{known, next.doubted}, nil

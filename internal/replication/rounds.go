@@ -86,7 +86,7 @@ func (m *Master) runRound() {
 	votes := pollVoters()
 	polled := time.Now()
 	waits = append(waits, votes.waits...)
-	m.rounds.pending = append(slices.DeleteFunc(m.rounds.pending, func(c <-chan struct{}) bool { return !isPending(c) }), waits...)
+	m.rounds.pending = append(slices.DeleteFunc(m.rounds.pending, chans.IsClosed), waits...)
 	began = earlier(began, votes.began) // a round is as old as its oldest query
 	awaitAll(waits, polled.Add(min(maxRoundTime, m.cfg.LockWatchdogTimeout/9)))
 	m.endRound(&m.tracker.renewalRound, began)
@@ -203,12 +203,11 @@ func (m *Master) endRound(last *round, began time.Time) {
 
 // awaitAll reports whether all channels are closed by a deadline.
 func awaitAll(channels []<-chan struct{}, deadline time.Time) bool {
-	limit := time.NewTimer(time.Until(deadline))
-	defer limit.Stop()
+	limit := time.After(time.Until(deadline))
 	for _, c := range channels {
 		select {
 		case <-c:
-		case <-limit.C:
+		case <-limit:
 			return !slices.ContainsFunc(channels, isPending)
 		}
 	}

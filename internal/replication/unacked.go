@@ -37,12 +37,6 @@ type unackedWrites struct {
 	checkFailed bool           // the last WAIT did not show that replicas have these writes
 }
 
-func (u *unackedWrites) stop() {
-	if u.timer != nil {
-		u.timer.Stop()
-	}
-}
-
 // ackState is what a batch has shown about the tracked writes that ran before it. If a batch takes
 // two pipelines, the higher value applies.
 type ackState int

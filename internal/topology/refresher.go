@@ -67,8 +67,7 @@ func (r *refresher) await(ctx context.Context, failedAt time.Time, stop <-chan s
 	// Use a timer, because a derived context could read ctx from another goroutine after the caller
 	// has returned.
 	end := failedAt.Add(t.cfg.Timeout / 2)
-	limit := time.NewTimer(time.Until(end))
-	defer limit.Stop()
+	limit := time.After(time.Until(end))
 	r.mu.Lock()
 	if r.next == nil {
 		r.next = make(chan struct{})
@@ -79,7 +78,7 @@ func (r *refresher) await(ctx context.Context, failedAt time.Time, stop <-chan s
 	select {
 	case <-done:
 		return ctx.Err() == nil && time.Now().Before(end)
-	case <-limit.C:
+	case <-limit:
 	case <-ctx.Done():
 	case <-stop:
 	case <-t.life.Done():

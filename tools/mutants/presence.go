@@ -9,7 +9,7 @@ var presenceRules = []rule{
 		"case IsTool(listed.Address):", "case !OUT && IsTool(listed.Address):",
 	},
 	{
-		"presence: a tool's acknowledgement does not count", "internal/layout/tools.go",
+		"presence: a tool's acknowledgement does not count", "internal/layout/info.go",
 		"if len(r.ToolOffsets) == 0 ||", "if OUT || len(r.ToolOffsets) == 0 ||",
 	},
 	{
