@@ -96,11 +96,11 @@ func (l *link) run() {
 	for l.awaitWork() {
 		c, err := l.connect()
 		if err != nil {
-			l.failed("cannot connect for lock messages", err, true)
+			l.failed("cannot open the connection for lock messages", err, true)
 			continue
 		}
 		if !l.lostAt.IsZero() {
-			l.log.Info("reconnected for lock messages")
+			l.log.Info("restored the connection for lock messages")
 			l.changed(nil, time.Since(l.lostAt))
 			l.lostAt = time.Time{}
 		}

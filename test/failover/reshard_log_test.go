@@ -20,7 +20,7 @@ func TestMovedSlotIsNotLoggedAsAChangeOfMasters(t *testing.T) {
 		d.Client = fixture.Client(t, config.Config{Servers: d.cluster.Servers()}, nil, redlatch.WithLogger(logger))
 		d.cluster.MoveSlot(t, d.cluster.Slot(fixture.LockName), d.elsewhere())
 		d.Release(d.Take(d.Lock()))
-		fixture.Until(t, func() bool { return logs.Count("the same masters have a new layout") > 0 })
+		fixture.Until(t, func() bool { return logs.Count("the layout has changed, but the masters are the same") > 0 })
 		require.Zero(t, logs.Count("the masters have changed"))
 	})
 }
