@@ -84,10 +84,10 @@ func TestOnePrefixHasOnePlaceOnAClient(t *testing.T) {
 			{Dialect: sqlgate.MySQL, Name: "accounts"},
 		} {
 			_, err = sqltx.InRows[string](w.client, "account:", other)
-			require.ErrorContains(t, err, "already have their fences InRows of Postgres's accounts(id, fence)")
+			require.ErrorContains(t, err, "already store their fences in the Postgres table accounts(id, fence) with InRows")
 		}
 		_, err = sqltx.InTable[string](w.client, "account:", table("accounts"))
-		require.ErrorContains(t, err, "already have their fences")
+		require.ErrorContains(t, err, "already store their fences")
 	})
 }
 
