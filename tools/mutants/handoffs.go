@@ -17,7 +17,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestHandOffOfALostLockFailsBothHoldersWithinARoundTrip"},
 	{rule{
 		"hand-off: a later release explains a missing owner", verifyFile,
-		"o.ledger.MayHave(lease.Exclusive, 0)", "!OUT && o.ledger.MayHave(lease.Exclusive, 0)",
+		"o.ledger.MayHaveCount(lease.Exclusive, 0)", "!OUT && o.ledger.MayHaveCount(lease.Exclusive, 0)",
 	}, "test/faults", "TestReleaseThatOvertakesTheReadIsNoLoss"},
 	{rule{
 		"hand-off: the read waits for the reply to a later release", verifyFile,
@@ -30,7 +30,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestReleaseThatOvertakesTheReadHidesNoLoss"},
 	{rule{
 		"hand-off: a late read does not end the owner's next hold", verifyFile,
-		"o.acquisitions != u.acquisitions", "!OUT && o.acquisitions != u.acquisitions",
+		"o.firstHoldRequests != u.firstHoldRequests", "!OUT && o.firstHoldRequests != u.firstHoldRequests",
 	}, "test/faults", "TestLateReadDoesNotEndTheOwnersNextHold"},
 	{rule{
 		"hand-off: the owner's next hold hides no loss", "internal/engine/loss.go",
