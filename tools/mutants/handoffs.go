@@ -26,7 +26,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestReleaseThatOvertakesTheReadIsNoLoss"},
 	{rule{
 		"hand-off: a loss that a later release finds counts", verifyFile,
-		"case u.sawLossLocked():", "case u.sawLossLocked() && !(OUT && u.ownerState.ledger.Has(lease.Exclusive, 0)):",
+		"case u.sawLossLocked():", "case u.sawLossLocked() && !(OUT && u.ownerState.ledger.HasCount(lease.Exclusive, 0)):",
 	}, "test/faults", "TestReleaseThatOvertakesTheReadHidesNoLoss"},
 	{rule{
 		"hand-off: a late read does not end the owner's next hold", verifyFile,

@@ -22,7 +22,7 @@ var replyRules = []rule{
 	},
 	{
 		"replies: a local hand-off is as old as its grant", "internal/engine/unlock_handoff.go",
-		"to.deliverLocked(hold, o.lastReply, now)", "to.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requests.Load()}[OUT], now)",
+		"to.deliverLocked(hold, o.lastReply, now)", "to.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requestCounter.Load()}[OUT], now)",
 	},
 	{
 		"replies: an overtaken Resume tries again", "internal/engine/ticket_resume.go",
