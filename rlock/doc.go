@@ -20,8 +20,8 @@
 // conditions, and what every kind of lock does about leases, outages and failovers.
 //
 // Each call is a separate owner, so the goroutines in one process exclude each other too. However,
-// a call with your function's context re-enters the lock, which becomes free once every acquisition
-// has been released.
+// a call with your function's context re-enters the lock, one goroutine at a time. The lock becomes
+// free once every acquisition has been released.
 //
 // # What is not guaranteed
 //
