@@ -6,7 +6,7 @@ import (
 	"github.com/redlatch/redlatch/internal/clock"
 )
 
-// javaRemembered is the longest time for which the client remembers that a Java process held a
+// javaHeldLocksTTL is the longest time for which the client remembers that a Java process held a
 // lock. Forgetting too early costs little: a Java waiter may then wait up to a second for its first
 // turn, after which the client sees a Java holder again.
 const javaRemembered = 10 * time.Second
@@ -14,8 +14,8 @@ const javaRemembered = 10 * time.Second
 // javaHeldLocks is the set of locks that AcquireAtomic has recently found held by a Java process. A
 // waiting multi-lock takes such locks one after the other instead of in one script.
 //
-// The reason is fairness. The master cannot see Java waiters that poll or that subscribe at a
-// replica, so the script cannot give way to them. Such waiters get the lock in the gaps between a
+// The reason is fairness. The master cannot see Java waiters that poll or subscribe at a replica,
+// so the script cannot let them go first. Those waiters get the lock in the gaps between a
 // multi-lock's requests, and a single script would leave no gaps.
 //
 // The client's mutex guards the set.

@@ -1,19 +1,19 @@
 package engine
 
-// maxPollers is the most calls of one client that may poll because of the same busy lock. Further
-// calls join that lock's wait queue, where only the first waiter sends requests. The bound is per
-// lock, because a bound per client would also slow down the calls that want other locks.
+// maxPollersPerLock limits how many AcquireAtomic calls of one client poll for the same busy lock.
+// Further calls join that lock's wait queue, where only the first waiter sends requests. A limit
+// per client would also slow down the calls that want other locks.
 const maxPollers = 16
 
-// pollers tracks the AcquireAtomic calls that are polling, by the key of the lock that last blocked
-// each call. It is guarded by the client's mutex. The zero value is an empty set.
+// pollingCallSet tracks the AcquireAtomic calls that are polling, by the key of the lock that last
+// blocked each call. It is guarded by the client's mutex. The zero value is an empty set.
 type pollers struct {
 	keyOf map[*atomicAcquisition]string // the key of the lock that last blocked each call
 	count map[string]int                // the number of polling calls per key
 }
 
-// add registers a call as a poller of key, in place of any earlier key. If the key already has
-// maxPollers, add leaves the call unregistered and returns false.
+// addUnlessFull records that call now polls for the lock at key, and for no other lock. It returns
+// false, and leaves call out of the set, if maxPollersPerLock calls poll for that lock already.
 func (p *pollers) add(call *atomicAcquisition, key string) bool {
 	p.remove(call)
 	if p.count[key] >= maxPollers {
@@ -28,7 +28,7 @@ func (p *pollers) add(call *atomicAcquisition, key string) bool {
 	return true
 }
 
-// remove unregisters a call. It does nothing if the call is not registered.
+// remove takes a call that has stopped polling out of the set. The call need not be in the set.
 func (p *pollers) remove(call *atomicAcquisition) {
 	key, polls := p.keyOf[call]
 	if !polls {

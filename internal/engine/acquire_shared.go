@@ -13,9 +13,9 @@ import (
 // This file contains the steps that Acquire (one lock) and AcquireAtomic (several locks) share:
 // admission, events, the clean-up after a failure, and the final error.
 
-// admitCall counts a new call, so that a shutdown waits for it, and stores a reference to the
-// owner's state for locks[i] in states[i]. It fails if the client is closed. After a success the
-// caller must drop each reference, and call Session.FinishLocked once.
+// registerCallOnLocks counts a new call, so that a shutdown waits for the call. It stores a
+// reference to the owner's state for locks[i] in states[i], and fails if the client is closed.
+// After a success the caller must drop each reference, and call Session.FinishLocked once.
 func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*ownerState) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -35,9 +35,9 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 	return nil
 }
 
-// reportCall completes an event of a call that acquires l, and queues it for the observers. blame
-// records why the call has waited. Callers on a hot path check Events.Wants first, so that a client
-// without observers does not read the clock.
+// reportAcquireEvent adds the lock's name and the cause of any wait to an event, and queues the
+// event for the observers. Callers on a hot path check Events.Wants first, so that a client without
+// observers does not read the clock.
 func (e *Engine) reportCall(l *Lock, blame wait.Blame, report event.Event) {
 	report.Lock, report.LockKind = l.Name, l.Kind.Name
 	report.Owner.Client = e.session.ID
@@ -60,9 +60,10 @@ func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerSta
 	return resolved
 }
 
-// finalError turns the last error of a failed call into the error for the caller. stopReason
-// returns why the call may not continue, such as a cancelled context, or nil. If a request has
-// failed and the call was stopped too, the error names both causes, and combined is true.
+// mergeWithStopReason turns the last error of a failed call into the error for the caller.
+// errIfWaitEnded returns why the call may not continue, such as a cancelled context, or nil. If a
+// request has failed and the call was stopped too, the error names both causes, and combined is
+// true.
 func finalError(err error, stopReason func() error) (combined bool, final error) {
 	if reqerr.IsFailedRequest(err) {
 		if reason := stopReason(); reason != nil {
@@ -72,9 +73,9 @@ func finalError(err error, stopReason func() error) (combined bool, final error)
 	return false, reqerr.Describe(err)
 }
 
-// nameOtherOwner adds to err that another owner had the lock l. err is the context error that has
-// ended the wait of the owner o. The text says if the holder is in this client, because that holder
-// may be the call's own caller, and then no wait could succeed. The result wraps only err.
+// addOtherOwnerToError adds a hint that another owner had l to the context error that ended a wait.
+// The hint says whether that owner is in this client, because the caller may then be waiting for
+// its own hold. The result wraps only err.
 func (e *Engine) nameOtherOwner(err error, l *Lock, o *ownerState) error {
 	e.mu.Lock()
 	isLocal := e.hasRivalLocked(l, o)

@@ -11,14 +11,16 @@ import (
 // A waiter sleeps for the TTL that it has read, and Redis sends no message when a lock expires.
 // Java's waiters do not poll meanwhile. So a lease must not become much shorter without a message.
 
-// maxSilentShortening is by how much a lease may become shorter without a message to the waiters.
+// maxUnannouncedLeaseCut is by how much a lease may become shorter without a message to the
+// waiters.
 const maxSilentShortening = time.Second
 
-// needsAlert reports whether a lease has become so much shorter that the waiters must be woken.
+// leaseCutMustWakeWaiters reports whether a lease has become so much shorter that the lock's
+// waiters, which sleep until its old end, must be woken.
 func needsAlert(oldEnd, newEnd clock.Instant) bool { return newEnd.Add(maxSilentShortening) < oldEnd }
 
-// alertWaiters wakes the waiters of the hold's lock, so that they read its TTL again. If that
-// fails, they find out at their next poll, or when the old TTL has passed.
+// wakeWaitersToRereadTTL tells the lock's waiters that the lease has become shorter. If the message
+// fails, each waiter wakes at its next poll, or when the old TTL has passed.
 func (h *Hold) alertWaiters(ctx context.Context) {
 	s := h.lock.Engine.session
 	_, _, _ = session.CallAndNode(ctx, s, s.Timeouts.AfterRelease, h.lock.Kind.Alert(h.lock.targetOf(h.Owner())))

@@ -7,14 +7,13 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// probeAndScriptRoundTrips is the number of round trips needed to find out whether the server is a
-// proxy, and then to run the script for several locks. Up to this many locks can be taken one by
-// one in the same time.
+// probeAndScriptRoundTrips counts the round trips to check that the server is not a proxy, and then
+// to take several locks with one script. Up to this many locks are as quickly taken one by one.
 const probeAndScriptRoundTrips = 3
 
-// scriptKeys returns the keys of the locks, or nil unless they are 2 to MaxAtomicLocks plain or
-// fenced locks of this client. A token counter has its lock's hash tag, so the counter is on the
-// same server as its lock.
+// keysIfAtomicScriptApplies returns the locks' keys if there are 2 to MaxAtomicLocks locks, all of
+// them plain or fenced locks of this client. Otherwise it returns nil. The keys of fencing-token
+// counters are left out, because each counter is on the same server as its lock.
 func (e *Engine) scriptKeys(locks []*Lock) []string {
 	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
 		return nil
@@ -30,17 +29,17 @@ func (e *Engine) scriptKeys(locks []*Lock) []string {
 	return keys
 }
 
-// fitOneScript reports whether one script can handle all the locks: they must have scriptKeys that
-// are known to be on one server.
+// locksFitOneScript reports whether one script can take or release all the locks. Their number and
+// kinds must suit the script, and their keys must be known to be on one server.
 func (e *Engine) fitOneScript(locks []*Lock) bool {
 	keys := e.scriptKeys(locks)
 	return keys != nil && e.session.Servers.AllowsMultiLockScript(keys)
 }
 
-// mayUseOneScript reports whether one script may take the locks at keys. The answer depends on a
-// probe that finds out whether the server is a proxy. A call with a single attempt waits for that
-// probe for up to half of its time, and leaves the rest for taking the locks one by one. A waiting
-// call tries free locks in batches, which is quicker than the probe and the script.
+// mayUseOneScript reports whether one script may take the locks at keys. The client must first have
+// probed whether the server is a proxy. A call with a single attempt waits up to half of its time
+// for that probe, and keeps the rest for taking the locks one by one. A call that may wait does not
+// wait for the probe, because trying free locks in batches is quicker.
 func (a *atomicAcquisition) mayUseOneScript(keys []string) bool {
 	s := a.engine.session
 	if allowed := s.Servers.AllowsMultiLockScript(keys); allowed || a.params.Wait != 0 || len(keys) <= probeAndScriptRoundTrips {

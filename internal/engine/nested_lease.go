@@ -12,11 +12,12 @@ import (
 )
 
 // This file ends a nested hold when its own fixed lease or WithMaxHold expires, although the outer
-// hold keeps the lock in Redis. Without an outer hold, Redis would then let the next caller in too.
+// hold keeps the lock in Redis. The nested hold thus ends as it would without an outer hold.
 
-// nestedHoldEndsLocked yields the holds that are nested in the owner's first exclusive hold, each
-// with the time at which it expires. A hold lasts at least as long as the holds of its mode that
-// may be nested in it: all later holds, except the read holds of sibling goroutines.
+// nestedHoldExpiriesLocked yields each hold that is nested in the owner's first exclusive hold,
+// with its expiry. A hold lasts at least as long as the later holds of its mode, which may be
+// nested in it. Read holds that other goroutines took in parallel are not nested in it, and do not
+// count.
 func (o *ownerState) nestedHoldEndsLocked(yield func(*Hold, clock.Instant) bool) {
 	outer := slices.IndexFunc(o.holds, (*Hold).isExclusive)
 	if outer < 0 {
@@ -42,9 +43,9 @@ func (o *ownerState) nestedHoldEndsLocked(yield func(*Hold, clock.Instant) bool)
 	}
 }
 
-// ownLeaseEndLocked returns when h would expire if it were its owner's only hold. That is
-// clock.Never if h is renewed and has no WithMaxHold. After a WithMaxHold, the last renewal would
-// last for at most one watchdog timeout.
+// expiryIfOnlyHoldLocked returns when h would expire if it were its owner's only hold. A renewed
+// hold never expires, unless it has a WithMaxHold. Then it lasts one watchdog timeout past that
+// limit.
 func (h *Hold) ownLeaseEndLocked() clock.Instant {
 	switch {
 	case h.hasOwnMaxHold:
@@ -56,8 +57,8 @@ func (h *Hold) ownLeaseEndLocked() clock.Instant {
 	}
 }
 
-// readCallLocked returns the re-entering call that took the read hold h. It returns nil for an
-// exclusive hold, and for a hold without a claim.
+// reentryCallOfReadLocked returns the re-entering call that took the read hold h. It returns nil
+// for an exclusive hold, and for a hold without a claim.
 func (h *Hold) readCallLocked() *reentry.Call {
 	if h.isExclusive() {
 		return nil
@@ -65,21 +66,21 @@ func (h *Hold) readCallLocked() *reentry.Call {
 	return h.lock.Engine.holders.claims[h].Call()
 }
 
-// isSiblingOfLocked reports whether the read holds h and earlier were taken side by side under one
-// outer hold, so that h is certainly not nested in earlier.
+// isParallelReadToLocked reports whether the read holds h and earlier were taken side by side under
+// one outer hold. If so, h is certainly not nested in the other read hold.
 func (h *Hold) isSiblingOfLocked(earlier *Hold) bool {
 	call, earlierCall := h.readCallLocked(), earlier.readCallLocked()
 	return call != nil && earlierCall != nil && !call.DescendsFrom(earlierCall)
 }
 
-// nestedLeaseExpiredLocked reports whether the reply to a nested call arrived after the call's own
-// lease had expired. The ledger does not show that, because it has the outer hold's lease.
+// nestedLeaseExpiredLocked reports whether a re-entry's own fixed lease expired before the reply
+// arrived. The owner's ledger can't tell, because it tracks only the lease shared with outer holds.
 func (a *acquisition) nestedLeaseExpiredLocked(sent, now clock.Instant) bool {
 	return a.params.Lease > 0 && a.ownerState.countLocked(lease.Exclusive) > 0 &&
 		now >= a.engine.validityEnd(sent, max(a.params.Lease, a.params.MinHold))
 }
 
-// holdEndLocked returns when the hold expires unless it is renewed.
+// expiryOfHoldLocked returns when the hold expires unless it is renewed.
 func (o *ownerState) holdEndLocked(hold *Hold) clock.Instant {
 	end := o.ledger.ValidUntil(hold.mode())
 	for nested, own := range o.nestedHoldEndsLocked {
@@ -90,8 +91,8 @@ func (o *ownerState) holdEndLocked(hold *Hold) clock.Instant {
 	return end
 }
 
-// nextEndLocked returns when the next of the owner's holds expires. If that hold is nested, and
-// expires before the lock does, nextEndLocked also returns the hold.
+// nextHoldExpiryLocked returns the earliest expiry among the owner's holds. If a nested hold
+// expires first, before the lock does, the function also returns that hold.
 func (o *ownerState) nextEndLocked() (end clock.Instant, nested *Hold) {
 	end = o.validUntilLocked()
 	for hold, own := range o.nestedHoldEndsLocked {
@@ -102,7 +103,7 @@ func (o *ownerState) nextEndLocked() (end clock.Instant, nested *Hold) {
 	return end, nested
 }
 
-// loseExpiredNestedLocked marks the nested holds as lost whose own lease has ended by now.
+// expireNestedHoldsLocked marks each nested hold as lost if its own lease has ended.
 func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 	for len(o.holds) > 1 {
 		end, nested := o.nextEndLocked()
@@ -123,9 +124,9 @@ func (e *Engine) loseExpiredNestedLocked(o *ownerState, now clock.Instant) {
 	}
 }
 
-// leaveClaimAfterMarginLocked ends the claim of an expired nested hold after its lease's margin for
-// clock drift. Other goroutines can't re-enter until then, so the hold's work has as long to stop
-// as Redis would give it.
+// unblockNextReentryLaterLocked lets the next goroutine re-enter the lock a little after a nested
+// hold has expired. The delay is the lease's margin for clock drift. So the expired hold's work has
+// as long to stop as it would have before Redis frees an expired lock.
 func (e *Engine) leaveClaimAfterMarginLocked(hold *Hold) {
 	if claim := e.holders.claims[hold]; claim != nil {
 		delete(e.holders.claims, hold)
