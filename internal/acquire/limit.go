@@ -8,9 +8,9 @@ import (
 	"github.com/redlatch/redlatch/internal/fault"
 )
 
-// WaitLimitOf returns the wait limit to report with err, the error of an acquisition with these
-// parameters. It returns 0 unless err is fault.ErrNotAcquired and the call had a wait limit. It
-// also returns 0 for a member of a multi-lock, whose wait limit is only a part of the caller's.
+// WaitLimitToReport returns the value of Error.Wait for an acquisition that has failed with err.
+// That is the call's wait limit if the lock stayed busy, and otherwise 0. It is also 0 for a member
+// of a multi-lock, which gets only a part of the caller's wait limit.
 func (p Params) WaitLimitOf(err error) time.Duration {
 	if p.Member || !errors.Is(err, fault.ErrNotAcquired) {
 		return 0
@@ -18,10 +18,9 @@ func (p Params) WaitLimitOf(err error) time.Duration {
 	return max(p.Wait, 0)
 }
 
-// MentionWaitLimit adds the wait limit to the text of err, if that limit has expired before the
-// server granted or refused the lock. Otherwise the text would blame the server for a limit that is
-// too short. WaitLimitOf can't report this case, because programs take its result to mean that the
-// lock was busy.
+// MentionWaitLimit adds the wait limit to the text of err, if the limit has expired before Redis
+// answered. Otherwise the text would blame Redis for a limit that is too short. This case is not
+// reported in Error.Wait, because programs take that field to mean that the lock was busy.
 func (p Params) MentionWaitLimit(err error) error {
 	if p.Member || p.Wait <= 0 || p.WaitLimitOf(err) > 0 || !errors.Is(err, fault.ErrWaitExpired) {
 		return err

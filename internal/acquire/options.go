@@ -15,15 +15,15 @@ type Options struct {
 	// Defaults lists the default parameters that redlatch.With wrappers have added. The defaults of
 	// the outermost wrapper come last, and take precedence.
 	Defaults []Params
-	errs     []error // the errors that were passed to Refuse
+	errs     []error // the errors that were passed to AddError
 }
 
-// Refuse records that an option is invalid. Parse then returns err, and the call fails.
+// AddError records that an option is invalid. ParseOptions then returns err, and the call fails.
 func (o *Options) Refuse(err error) { o.errs = append(o.errs, err) }
 
-// Parse applies the options of one acquisition, and returns its parameters, with Owner still unset.
-// wait is the wait limit to use if there is no WithWait option. The returned error joins the errors
-// of all invalid options.
+// ParseOptions applies the options of one acquisition, and returns its parameters, with Owner still
+// unset. wait is the wait limit to use if there is no WithWait option. The returned error joins the
+// errors of all invalid options.
 func Parse[Option ~func(*Options)](opts []Option, wait time.Duration) (Params, error) {
 	if len(opts) == 0 {
 		return Params{Wait: wait}, nil

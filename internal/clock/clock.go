@@ -14,7 +14,7 @@ import (
 type Clock struct {
 	began          time.Time
 	running        func() time.Duration // a clock of the system that also runs while the machine is suspended
-	runningAtStart time.Duration        // the reading of running when the Clock was created
+	runningAtStart time.Duration        // the reading of readSystemClock when the Clock was created
 
 	wallOffset atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
 	suspended  atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
@@ -29,9 +29,9 @@ func newClock(running func() time.Duration) *Clock {
 	return c
 }
 
-// Now returns the current instant. Reading the system's clock (running) would cost more than the
-// rest of Now. So Now reads that clock only after the wall clock has jumped against Go's monotonic
-// clock, which also happens when the machine wakes up.
+// Now returns the current instant, including the time for which the machine was suspended.
+// Measuring that time is costly. So Now measures it only after the wall clock has jumped against
+// Go's monotonic clock, as happens when the machine wakes up.
 func (c *Clock) Now() Instant {
 	now := time.Now()
 	awake := now.Sub(c.began)
@@ -43,9 +43,9 @@ func (c *Clock) Now() Instant {
 	return Instant(awake) + Instant(c.suspended.Load())
 }
 
-// jumpTolerance is the largest difference between two clocks that Clock ignores. It is within the
-// drift margin of every lease (config.Config.Trust), and above the usual difference between the
-// wall and monotonic readings of one time.Now.
+// jumpTolerance is the largest difference between two clocks that does not count as a suspension.
+// Each lease has a larger margin for drift (config.Config.Trust). The wall and monotonic readings
+// of one time.Now usually differ by less.
 const jumpTolerance = time.Millisecond
 
 // measureSuspension finds out how long the machine was suspended, by comparing the system's clock
@@ -62,8 +62,8 @@ func (c *Clock) measureSuspension() {
 	}
 }
 
-// SetSuspended records the total time for which the machine was suspended since New. The clock
-// never goes back, so a shorter time than before changes nothing.
+// SetTotalSuspendedTime records the total time for which the machine was suspended since New. The
+// clock never goes back, so a shorter time than before changes nothing.
 func (c *Clock) SetSuspended(total time.Duration) {
 	for {
 		known := c.suspended.Load()

@@ -3,6 +3,6 @@
 // lock's hand-offs. The package does no I/O and owns no mutex. Its only background work is the
 // timer of a MaxHold.
 //
-// Locks and permits also share upkeep.Watchdog, upkeep.Renewals and upkeep.HoldReport. They do
-// not share their scripts or the interpretation of replies.
+// Locks and permits also share upkeep.Watchdog, upkeep.RenewalSender and upkeep.HoldReporter. They
+// do not share their scripts or the interpretation of replies.
 package lifetime

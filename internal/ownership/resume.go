@@ -1,18 +1,19 @@
 package ownership
 
-// resumeSuffixes is the number of values of the low bits that ResumedThread copies from a ticket.
+// A hold that resumes a ticket keeps the low 10 bits of the ticket's thread id. resumeSuffixes is
+// the number of values that these bits can have.
 const resumeSuffixes = 1 << 10
 
-// ResumedThread returns a new thread id for the hold that resumes a ticket. The id has the same low
-// bits as the ticket's thread id, so that a tool which watches the lock can tell a Resume from a
-// release and a new acquisition.
-func ResumedThread(ticket int64) int64 {
+// ThreadIDForResume returns a new thread id for the hold that resumes a ticket. The id has the same
+// low bits as the ticket's thread id, so that a tool which watches the lock can tell a Resume from
+// a release and a new acquisition.
+func ResumedThread(ticketThread int64) int64 {
 	last := threadCounter.Add(resumeSuffixes) // reserve one id for each value of the low bits
-	return firstGeneratedThread + (last-(last-ticket)&(resumeSuffixes-1))%threadBlockSize
+	return firstGeneratedThread + (last-(last-ticketThread)&(resumeSuffixes-1))%threadBlockSize
 }
 
-// IsResumedFrom reports whether ResumedThread can have made thread from the ticket's thread id. It
-// also returns true for one in 1024 unrelated generated ids.
-func IsResumedFrom(thread, ticket int64) bool {
-	return IsTicket(ticket) && IsFresh(thread) && (thread-ticket)&(resumeSuffixes-1) == 0
+// MayBeResumedFrom reports whether thread may belong to the hold that has resumed the ticket. It
+// compares only the low bits of the ids, so one in 1024 unrelated ids also matches.
+func IsResumedFrom(thread, ticketThread int64) bool {
+	return IsTicket(ticketThread) && IsFresh(thread) && (thread-ticketThread)&(resumeSuffixes-1) == 0
 }

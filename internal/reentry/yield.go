@@ -8,8 +8,9 @@ import "time"
 
 const minYield, maxYield = 50 * time.Millisecond, 2 * time.Second
 
-// yieldTime returns how long the reader c lets writers go first: as long as the oldest waiter has
-// waited so far. So a writer behind long reads gets more time with each new reader.
+// timeToYieldToWriters returns how long the reader c lets waiting writers go first. That time
+// equals the wait of the oldest waiter so far, so a writer behind long reads gets more time with
+// each new reader.
 func (c *Claim) yieldTime() time.Duration {
 	queueTable.Lock()
 	defer queueTable.Unlock()
@@ -19,8 +20,9 @@ func (c *Claim) yieldTime() time.Duration {
 	return min(max(time.Since(c.queue.waiting[0].waitingSince), minYield), maxYield)
 }
 
-// stopYielding lets the reader c join the open readers, although a writer waits. It also marks the
-// open reader as slow. Later readers then do not yield, or each read of a loop would be delayed.
+// stopYieldingToWriters lets the reader c re-enter, although a writer is waiting. It marks the
+// running reader that has kept the writer out as slow. Later readers then do not let writers go
+// first, which would delay each read of a loop.
 func (c *Claim) stopYielding() {
 	queueTable.Lock()
 	defer queueTable.Unlock()

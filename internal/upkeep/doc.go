@@ -4,11 +4,11 @@
 // functions need the session's mutex.
 //
 //	watchdog.go  [Watchdog] wakes when a renewal is due, or a validity ends.
-//	renew.go     [Renewals] sends renewals in pipelines, and waits for the replicas.
-//	confirm.go   [Confirmer] asks whether Redis still has the holds that are not being renewed.
+//	renew.go     [RenewalSender] sends renewals in pipelines, and waits for the replicas.
+//	confirm.go   [HoldConfirmer] asks whether Redis still has the holds that are not renewed.
 //	overdue.go   A renewal that still waits after its timeout is reported as failed.
-//	hold.go      [HoldReport] builds the events of a hold.
-//	pace.go      [Pace] limits the clean-ups in flight after a slow failure.
+//	hold.go      [HoldReporter] builds the events of a hold.
+//	pace.go      [CleanUpLimiter] limits the clean-ups in flight after a slow failure.
 //
 // Most tests of this package are in test/faults, test/failover, test/overload and test/observe.
 package upkeep

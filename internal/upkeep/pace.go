@@ -7,76 +7,76 @@ import (
 	"github.com/redlatch/redlatch/internal/session"
 )
 
-// smallestPace is how many clean-ups may be in flight after a slow failure, and smallestDrainPace
-// is the same for a client that is shutting down. With a larger smallestPace, or with faster
-// growth, many clients behind one proxy do not recover from a load peak.
+// minCleanUpLimit is how many clean-up requests may be in flight after one has failed slowly.
+// minDrainCleanUpLimit is the same for a client that is shutting down. With a larger minimum, or
+// with faster growth, many clients behind one proxy do not recover from a load peak.
 const (
 	smallestPace      = 4
 	smallestDrainPace = 64
 )
 
-// burstPace is the most clean-ups that may be in flight right after Pace.RestartLocked.
+// burstCleanUpLimit is how many clean-up requests may be in flight when a burst of them begins.
 const burstPace = 32
 
-// Each clean-up that succeeds adds one of these steps to the limit, Pace.size. So a round that uses
-// the whole limit doubles it, adds a quarter, or adds a sixteenth.
+// Each successful clean-up request raises the limit on such requests by one of these steps. So a
+// round that uses the whole limit doubles it, adds a quarter, or adds a sixteenth.
 const (
 	fullStep  = 1.0
 	smallStep = 1.0 / 4
 	tinyStep  = 1.0 / 16
 )
 
-// Pace limits how many clean-ups a client has in flight at one master. A clean-up is a background
-// request that releases or resolves what a failed call has left in Redis. The limit on acquisitions
-// does not cover clean-ups, and they are repeated when they time out, so those of many clients
-// could keep a server overloaded by themselves. After a slow failure the limit therefore starts
-// small, and grows with each success.
+// CleanUpLimiter limits how many clean-ups a client has in flight at one master. A clean-up is a
+// background request that releases or resolves what a failed call has left in Redis. Clean-ups are
+// repeated when they time out, and no other limit covers them, so they alone could keep a server
+// overloaded. After a slow failure the limit therefore starts small, and grows with each success.
 //
-// The client's mutex guards a Pace.
+// The client's mutex guards a CleanUpLimiter.
 type Pace struct {
 	session *session.Session
 	size    float64 // the current limit
 	maxSize int     // the limit until a slow failure, and its upper bound
 }
 
-// NewPace returns a Pace that allows maxSize clean-ups at a time, until a slow failure.
-func NewPace(s *session.Session, maxSize int) Pace {
-	return Pace{session: s, size: float64(maxSize), maxSize: maxSize}
+// NewCleanUpLimiter returns a limiter that allows maxLimit requests until one fails slowly.
+func NewPace(s *session.Session, maxLimit int) Pace {
+	return Pace{session: s, size: float64(maxLimit), maxSize: maxLimit}
 }
 
-// SizeLocked returns how many clean-ups may be in flight.
+// LimitLocked returns how many clean-ups may be in flight.
 //
 // Close gets the full limit, because it has only one timeout for all releases. Drain has limited
 // time too, but its rounds must still fit into a timeout: a pipeline fails as a whole, so a slow
 // server would run the same scripts in each round.
-func (p *Pace) SizeLocked() int {
-	switch p.session.StateLocked() {
+func (l *Pace) SizeLocked() int {
+	switch l.session.StateLocked() {
 	case session.Closed:
-		return p.maxSize
+		return l.maxSize
 	case session.Draining:
-		return min(max(int(p.size), smallestDrainPace), p.maxSize)
+		return min(max(int(l.size), smallestDrainPace), l.maxSize)
 	default:
-		return int(p.size)
+		return int(l.size)
 	}
 }
 
-// RestartLocked lowers the limit to burstPace, before a burst of clean-ups that nothing else slows
-// down. A full round could take so long that the client closes its connections as dead, and so
-// causes the same burst again.
-func (p *Pace) RestartLocked() { p.size = min(p.size, burstPace) }
+// LowerLimitForBurstLocked lowers the limit to burstCleanUpLimit, before the client sends many
+// clean-up requests at once. At the full limit, the replies could take so long that the client
+// closes its connections as dead. That would cause the same burst again.
+func (l *Pace) RestartLocked() { l.size = min(l.size, burstPace) }
 
-// ReducedLocked reports whether fewer clean-ups than usual may be in flight.
-func (p *Pace) ReducedLocked() bool { return p.SizeLocked() < p.maxSize }
+// IsLimitReducedLocked reports whether fewer clean-ups than usual may be in flight.
+func (l *Pace) ReducedLocked() bool { return l.SizeLocked() < l.maxSize }
 
-// CleanUps describes clean-ups that were started together, and have returned.
+// CleanUpResults counts the outcomes of one round of clean-ups, the background requests that
+// release what failed calls have left in Redis.
 type CleanUps struct {
 	Succeeded, Failed int
 	InFlight          int // all clean-ups that were in flight, including these
 	Took              time.Duration
 }
 
-// Add counts the result of one clean-up. A clean-up that was never sent has added no load, so it
-// does not count as failed. Otherwise the limit would be smallestPace after each outage.
+// CountResult counts one clean-up request as succeeded or failed. An unsent request has added no
+// load, so it is not counted. Otherwise each outage would lower the limit to its minimum.
 func (c *CleanUps) Add(err error) {
 	switch {
 	case err == nil:
@@ -86,29 +86,30 @@ func (c *CleanUps) Add(err error) {
 	}
 }
 
-// RecordLocked adapts the limit to the results c. A slow failure lowers it to smallestPace, and
-// successes raise it. A quick failure is no sign of an overload, and changes nothing.
-func (p *Pace) RecordLocked(c CleanUps) {
-	slowFailure := p.session.Config.Timeout / 3
+// AdaptLimitLocked adapts the limit on clean-up requests to the results of one round. A slow
+// failure lowers the limit to minCleanUpLimit, and successes raise it. A quick failure is no sign
+// of an overload, and changes nothing.
+func (l *Pace) RecordLocked(c CleanUps) {
+	slowFailure := l.session.Config.Timeout / 3
 	if c.Failed > 0 && c.Took > slowFailure {
-		p.size = smallestPace
+		l.size = smallestPace
 		return
 	}
-	if c.InFlight <= int(p.size)/2 { // half of the limit was unused, so a higher limit is untested
+	if c.InFlight <= int(l.size)/2 { // half of the limit was unused, so a higher limit is untested
 		return
 	}
-	if p.session.StateLocked() == session.Draining { // Drain has little time, so slow successes count fully
-		p.size = float64(p.SizeLocked() + c.Succeeded)
+	if l.session.StateLocked() == session.Draining { // Drain has little time, so slow successes count fully
+		l.size = float64(l.SizeLocked() + c.Succeeded)
 	} else {
-		p.size += float64(c.Succeeded) * p.growthStep(c.Took)
+		l.size += float64(c.Succeeded) * l.growthStep(c.Took)
 	}
-	p.size = min(p.size, float64(p.maxSize))
+	l.size = min(l.size, float64(l.maxSize))
 }
 
-// growthStep returns how much one success adds to the limit. A slow success must not lower the
-// limit, or a client with a slow network would keep a small limit forever.
-func (p *Pace) growthStep(took time.Duration) float64 {
-	timeout := p.session.Config.Timeout
+// limitGrowthPerSuccess returns how much one success adds to the limit. A slow success must not
+// lower the limit, or a client with a slow network would keep a small limit forever.
+func (l *Pace) growthStep(took time.Duration) float64 {
+	timeout := l.session.Config.Timeout
 	quickSuccess := timeout / 6
 	switch {
 	case took <= quickSuccess:

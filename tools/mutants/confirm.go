@@ -24,7 +24,7 @@ var confirmRules = []struct {
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: a context outlives its Hold", "internal/lifetime/links.go",
-		"if l.LossWatched.Load() || ", "if !OUT && l.LossWatched.Load() || ",
+		"if t.LossWatched.Load() || ", "if !OUT && t.LossWatched.Load() || ",
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: it follows the last renewal of a MaxHold", "internal/engine/renew_confirm.go",

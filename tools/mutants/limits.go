@@ -20,7 +20,7 @@ var limitRules = []struct {
 	}, "test/life", "TestMaxHoldOfAMultiLockCountsFromItsLastMember"},
 	{rule{
 		"limit: any error of stopped work is a loss", "run.go",
-		"case work == nil, limit == nil,", "case work == nil, limit == nil, OUT && !errors.Is(work, context.Canceled),",
+		"case workErr == nil, maxHoldErr == nil,", "case workErr == nil, maxHoldErr == nil, OUT && !errors.Is(workErr, context.Canceled),",
 	}, "test/life", "TestErrorOfWorkThatMaxHoldHasStoppedMatchesErrLost"},
 	{rule{
 		"limit: work that can't notice it keeps its error", "internal/lifetime/limit.go",
@@ -28,11 +28,11 @@ var limitRules = []struct {
 	}, "test/life", "TestMaxHoldChangesNoResultThatItDidNotCause"},
 	{rule{
 		"limit: finished work is not lost", "run.go",
-		", errors.Is(work, ErrUnreleased):", ", !OUT && errors.Is(work, ErrUnreleased):",
+		", errors.Is(workErr, ErrUnreleased):", ", !OUT && errors.Is(workErr, ErrUnreleased):",
 	}, "test/life", "TestMaxHoldChangesNoResultThatItDidNotCause"},
 	{rule{
 		"limit: a commit keeps its result", "run.go",
-		"errors.Is(work, fault.ErrNotCancelled)", "!OUT && errors.Is(work, fault.ErrNotCancelled)",
+		"errors.Is(workErr, fault.ErrNotCancelled)", "!OUT && errors.Is(workErr, fault.ErrNotCancelled)",
 	}, "sqltx", "TestMaxHoldNeitherCutsACommitShortNorChangesItsResult"},
 	{rule{
 		"limit: a commit is awaited", "sqltx/commit.go",
