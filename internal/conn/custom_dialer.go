@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// customDialer is the user's Config.Dialer.
+// customDialer is the function that the user has set in Config.Dialer.
 type customDialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 var errNoConnection = errors.New("Config.Dialer returned neither a connection nor an error")

@@ -8,7 +8,8 @@ import (
 	"sync"
 )
 
-// testLookUp is the function that ReplaceDNS has set, or nil to use the real DNS.
+// dnsLookupOverride resolves host names in tests; see ReplaceDNS. If it is nil, the real DNS is
+// used.
 var testLookUp func(host string) []netip.Addr
 
 // ReplaceDNS makes all clients in this process resolve host names with lookUp. Tests call it before
@@ -16,18 +17,18 @@ var testLookUp func(host string) []netip.Addr
 // not track the IP addresses of a host name.
 func ReplaceDNS(lookUp func(host string) []netip.Addr) { testLookUp = lookUp }
 
-// inMemory maps the address of each redlatchtest server to the function that connects to it.
+// inMemoryServers maps the address of each redlatchtest server to its dial function.
 var inMemory sync.Map // the values are func(context.Context) (net.Conn, error)
 
-// ConnectTo makes all clients in this process call connect instead of dialling address, until
-// forget is called. Config.Dialer is not enough for this, because the URL of a redlatchtest.Server
-// must work with any configuration.
+// RegisterInMemoryServer makes all clients in this process call connect instead of dialling
+// address, until forget is called. Config.Dialer is not enough for this, because the URL of a
+// redlatchtest.Server must work with any configuration.
 func ConnectTo(address string, connect func(context.Context) (net.Conn, error)) (forget func()) {
 	inMemory.Store(address, connect)
 	return func() { inMemory.Delete(address) }
 }
 
-// LookUp returns the IP addresses of a host name.
+// LookUpHost returns the IP addresses of a host name.
 func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	if testLookUp != nil {
 		return testLookUp(host), nil
@@ -41,7 +42,8 @@ func IsIP(host string) bool {
 	return err == nil
 }
 
-// DialNet is like d.DialContext, but respects the overrides of ConnectTo and ReplaceDNS.
+// DialWithTestOverrides dials with d, unless a test has called RegisterInMemoryServer or
+// ReplaceDNS.
 func DialNet(ctx context.Context, d *net.Dialer, family, address string) (net.Conn, error) {
 	if connect, ok := inMemory.Load(address); ok {
 		return connect.(func(context.Context) (net.Conn, error))(ctx)

@@ -50,8 +50,8 @@
 // address has gone silent.
 //
 // After a delayed TLS handshake, a server's handshakes count as slow for some seconds
-// ([SlowHandshakes]). A connection to that server may then be silent for longer, and lock requests
-// avoid the synchronous connection.
+// ([SlowHandshakeDetector]). A connection to that server may then be silent for longer, and lock
+// requests avoid the synchronous connection.
 //
 // A connection may be broken after this process was suspended, or after another connection to the
 // same server broke. The next request then gets a new connection, if the server accepts

@@ -18,7 +18,7 @@ func DialRefused(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)
 }
 
-// wasReset reports whether the system says that the peer has ended an established connection.
+// isConnectionReset reports whether err says that the peer has reset an established connection.
 func wasReset(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.Is(err, resetOnWindows) || errors.Is(err, abortedOnWindows)

@@ -7,25 +7,24 @@ import (
 )
 
 const (
-	// loggedDelay is how late a TLS handshake must be to be logged as slow. With the default
-	// timeouts, a client considers a connection silent after about this time.
+	// minLoggedHandshakeDelay is how late a TLS handshake must be to be logged as slow. With the
+	// default timeouts, a client replaces a connection that sends no reply for about this time.
 	loggedDelay = time.Second
-	// calmPeriod is how long no handshake must be slow before the log says that handshakes are no
-	// longer slow. It exceeds maxSlowPeriod, during which a client avoids handshakes, and so sees no
-	// slow handshakes.
+	// handshakeRecoveryPeriod is the time without a slow TLS handshake after which the log reports a
+	// recovery. It exceeds maxSlowPeriod, because a client avoids handshakes for that long.
 	calmPeriod = maxSlowPeriod + reviewInterval
-	// reviewInterval is how often HandshakeLog checks whether handshakes are still slow.
+	// handshakeReviewInterval is how often SlowHandshakeLog checks whether handshakes are still slow.
 	reviewInterval = 5 * time.Second
-	// reminderInterval is the time between the log lines while handshakes stay slow.
+	// handshakeReminderInterval is the time between the log lines while handshakes stay slow.
 	reminderInterval = 30 * time.Second
 )
 
-// HandshakeLog logs when a client's TLS handshakes become slow, now and then while they stay slow,
-// and when that has ended. One HandshakeLog serves all servers of a client, so that a large cluster
-// does not flood the log. It is safe for concurrent use.
+// SlowHandshakeLog logs when a client's TLS handshakes become slow, while they stay slow, and when
+// they recover. One instance serves all servers of a client, so that a large cluster does not flood
+// the log. It is safe for concurrent use.
 //
-// [SlowHandshakes] would be too sensitive for the log, because it reacts to milliseconds. It also
-// ignores the handshakes that never end, although these can cost holds.
+// [SlowHandshakeDetector] would be too sensitive for the log, because it reacts to milliseconds. It
+// also ignores the handshakes that never end, although these can cost holds.
 type HandshakeLog struct {
 	log *slog.Logger
 
@@ -35,19 +34,18 @@ type HandshakeLog struct {
 	logged  time.Time   // when the log last said that handshakes are slow
 	last    time.Time   // when the latest slow handshake ended
 	server  string      // the server of the latest slow handshake
-	count   int         // the slow handshakes since began
+	count   int         // the slow handshakes since firstWarningAt
 	running int         // the slow handshakes that have not ended
 	closed  bool
 }
 
-// NewHandshakeLog returns a HandshakeLog, which the caller must close.
+// NewSlowHandshakeLog returns a SlowHandshakeLog, which the caller must close.
 func NewHandshakeLog(log *slog.Logger) *HandshakeLog { return &HandshakeLog{log: log} }
 
-// watch times a handshake that begins now, until the caller calls end. connect is how long the
-// network connection took to open, and a handshake is late only after twice that time, as for
-// [SlowHandshakes].
-func (l *HandshakeLog) watch(server string, connect time.Duration) (end func()) {
-	limit := 2*connect + loggedDelay
+// timeHandshake times a TLS handshake that begins now, until end is called. dialTime is how long
+// the network connection took to open. The handshake's delay counts from twice that time.
+func (l *HandshakeLog) watch(server string, dialTime time.Duration) (end func()) {
+	limit := 2*dialTime + loggedDelay
 	timer := time.AfterFunc(limit, func() { l.noteSlow(server, limit) })
 	return func() {
 		if quick := timer.Stop(); !quick {
@@ -100,7 +98,7 @@ func (l *HandshakeLog) attrsLocked(until time.Time) []any {
 	return []any{"server", l.server, "lasted", until.Sub(l.began).Round(time.Millisecond), "slow_handshakes", l.count}
 }
 
-// Close stops the timer. Nothing is logged after Close has returned.
+// Close stops the periodic reminders. Nothing is logged after Close has returned.
 func (l *HandshakeLog) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // A request times out long before a DNS lookup does, so the request seldom gets the DNS error. This
 // file records which lookup is pending, so that the request's error names the DNS and not Redis.
 
-// lookupError says that time ran out while a host name was being looked up.
+// dnsTimeoutError says that time ran out while a host name was being looked up.
 type lookupError struct {
 	host string
 	err  error // the timeout or cancellation that ended the wait; may be nil
@@ -19,9 +19,8 @@ type lookupError struct {
 func (e *lookupError) Error() string { return "no answer to the DNS lookup of " + e.host }
 func (e *lookupError) Unwrap() error { return e.err }
 
-// UnansweredDialStep returns an error that names the step of a dial that got no reply and so caused
-// err: a DNS lookup, or a TLS handshake. For any other cause it returns nil. The result does not
-// wrap a context's error.
+// DNSOrTLSTimeoutOf returns an error that names the DNS lookup or the TLS handshake, if err is a
+// timeout of that step. Otherwise it returns nil. The result wraps no context's error.
 func UnansweredDialStep(err error) error {
 	if lookup, ok := errors.AsType[*lookupError](err); ok {
 		return &lookupError{host: lookup.host}
@@ -32,17 +31,17 @@ func UnansweredDialStep(err error) error {
 	return nil
 }
 
-// lookupWatch tracks the DNS lookups for a server's shared connection. The other connections need
-// no tracking, because they wait for the shared connection, and then use its IP address.
+// dnsLookupTracker tracks the DNS lookups for a server's shared connection. The other connections
+// need no tracking, because they wait for the shared connection, and then use its IP address.
 type lookupWatch struct {
 	pendingHost atomic.Pointer[string] // the host name that awaits a DNS reply, or nil
 }
 
 type lookupWatchKey struct{}
 
-// attach returns a context that carries w, for use by traceLookups.
-func (w *lookupWatch) attach(life context.Context) context.Context {
-	return context.WithValue(life, lookupWatchKey{}, w)
+// attachToContext returns a context that carries w, for use by traceDNSLookups.
+func (w *lookupWatch) attach(parent context.Context) context.Context {
+	return context.WithValue(parent, lookupWatchKey{}, w)
 }
 
 func (w *lookupWatch) reset() {
@@ -51,11 +50,11 @@ func (w *lookupWatch) reset() {
 	}
 }
 
-// traceLookups returns a copy of ctx that reports its DNS lookups to the lookupWatch attached to
-// life. If life has no lookupWatch, it returns ctx. Despite its name, httptrace gives access to the
-// DNS hooks of package net. These hooks also see the lookups of a Config.Dialer.
-func traceLookups(ctx, life context.Context) context.Context {
-	w, ok := life.Value(lookupWatchKey{}).(*lookupWatch)
+// traceDNSLookups returns a copy of ctx that reports its DNS lookups to the tracker in trackerCtx.
+// Without a tracker it returns ctx. Despite its name, httptrace gives access to the DNS hooks of
+// package net. These hooks also see the lookups of a Config.Dialer.
+func traceLookups(ctx, trackerCtx context.Context) context.Context {
+	w, ok := trackerCtx.Value(lookupWatchKey{}).(*lookupWatch)
 	if !ok {
 		return ctx
 	}
@@ -69,8 +68,8 @@ func traceLookups(ctx, life context.Context) context.Context {
 	})
 }
 
-// annotate wraps a timeout or a cancellation in a lookupError while a DNS lookup is pending. In all
-// other cases it returns err unchanged.
+// wrapIfLookupPending wraps a timeout or a cancellation in a dnsTimeoutError while a DNS lookup is
+// pending. Otherwise it returns err unchanged.
 func (w *lookupWatch) annotate(err error) error {
 	host := w.pendingHost.Load()
 	if host == nil {

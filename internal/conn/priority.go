@@ -8,7 +8,7 @@ import (
 // requests wait for a slot, and locks would be lost if renewals had to wait behind them.
 type Priority uint8
 
-// The priorities. Urgent and Brief requests may also take the reserved in-flight slots.
+// The priorities. Requests above PriorityNormal may also take the reserved in-flight slots.
 const (
 	Normal Priority = iota
 	Urgent          // a request that must not queue, such as a renewal or a release
@@ -25,7 +25,7 @@ func PriorityOf(ctx context.Context) Priority {
 	return priority
 }
 
-// AsUrgent returns a copy of ctx whose requests have the priority Urgent.
+// WithUrgentPriority returns a copy of ctx whose requests have PriorityUrgent.
 func AsUrgent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, PriorityKey{}, Urgent)
 }

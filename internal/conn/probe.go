@@ -9,20 +9,20 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// ProbeRequests returns a channel that signals when the server should be probed with
-// [Server.Probe]: after the shared connection has ended or been replaced, and after RequestProbe.
-// Only one goroutine may read the channel.
+// ProbeRequests returns a channel that signals when the server needs a [Server.Probe]. It signals
+// when the shared connection ends or is replaced, and after RequestProbe. Only one goroutine may
+// read the channel.
 func (s *Server) ProbeRequests() <-chan struct{} { return s.probeRequests }
 
-// RequestProbe sends a signal on the ProbeRequests channel, without blocking. Pending signals are
-// merged, because one probe serves them all.
+// RequestProbe asks the reader of ProbeRequests to send the server a PING. It never blocks. Pending
+// signals are merged, because one probe serves them all.
 func (s *Server) RequestProbe() { chans.Notify(s.probeRequests) }
 
-// Connections returns how many shared connections have been opened so far. When the number changes,
-// the server may have restarted.
+// SharedConnsOpened returns how many shared connections have been opened so far. When the number
+// changes, the server may have restarted.
 func (s *Server) Connections() int64 { return s.connections.Load() }
 
-// HeardWithin reports whether any reply has arrived within d on a connection that requests share.
+// RepliedWithin reports whether any reply has arrived within d on a connection that requests share.
 // An overloaded server still sends replies when its connection already counts as silent.
 func (s *Server) HeardWithin(d time.Duration) bool {
 	heard := func(c *Conn) bool {
@@ -33,8 +33,8 @@ func (s *Server) HeardWithin(d time.Duration) bool {
 	return heard(s.shared.current) || slices.ContainsFunc(s.shared.retired, heard)
 }
 
-// noteConnected counts a new shared connection, and requests a probe if this is a reconnect or the
-// connection has already ended. It ignores the other kinds of connection.
+// noteNewSharedConn counts a new shared connection. It requests a probe of the server after a
+// reconnection, or if conn has already ended. It ignores the other kinds of connection.
 func (c *connector) noteConnected(conn *Conn) {
 	if c.sharedConnector != nil {
 		return
@@ -47,11 +47,11 @@ func (c *connector) noteConnected(conn *Conn) {
 	}
 }
 
-// probeKey is the context key that marks a request as sent by [Server.Probe].
+// probeContextKey is the context key that marks a request as sent by [Server.Probe].
 type probeKey struct{}
 
 // Probe sends PING to the server, and connects first if necessary. The error is nil after any
-// reply, even an error reply. loading says that the server still loads its data. A failed probe
+// reply, even an error reply. loading is true if the server still loads its data. A failed probe
 // starts no pause between attempts to connect, because requests would fail during that pause even
 // if the server were back.
 func (s *Server) Probe(ctx context.Context) (loading bool, err error) {

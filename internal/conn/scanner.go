@@ -22,8 +22,8 @@ var (
 	errHugeReply   = errors.New("the server's reply is too large")
 )
 
-// scanner finds where each reply ends in a RESP stream, without storing the replies. It checks the
-// syntax and the announced sizes, which rueidis trusts, before rueidis can act on them.
+// respScanner finds where each reply ends in a RESP stream, without storing the replies. It checks
+// the syntax and the announced sizes, which rueidis trusts, before rueidis can act on them.
 type scanner struct {
 	line      []byte // the current line, as read so far
 	remaining int    // the unread bytes of the current bulk string, including its CRLF
@@ -31,30 +31,30 @@ type scanner struct {
 
 	kind     byte   // the RESP type of the current reply; 0 between replies
 	head     []byte // the start of the reply's first value, if that is a string
-	headDone bool   // head is complete
+	headDone bool   // firstStringPrefix is complete
 	bytes    int    // the total size of the reply's bulk strings so far
 	elements int    // the total number of elements in the reply's arrays and maps so far
 }
 
-// maxHead is how many bytes of a reply's first string the scanner keeps.
+// maxFirstStringPrefix is how many bytes of a reply's first string the scanner keeps.
 const maxHead = 256
 
-// scan consumes b, and calls done at the end of each reply. It returns how many bytes may be passed
-// on to rueidis. After an error, these bytes never include the end of the invalid reply.
-func (s *scanner) scan(b []byte, done func(kind byte, head []byte) error) (int, error) {
+// scanReplies consumes b, and calls onReply at the end of each reply. It returns how many bytes may
+// be passed on to rueidis. After an error, these bytes never include the end of the invalid reply.
+func (s *scanner) scan(b []byte, onReply func(kind byte, head []byte) error) (int, error) {
 	for i := 0; i < len(b); {
 		var used int
 		var err error
 		if s.remaining > 0 {
 			used = min(s.remaining, len(b)-i)
-			if err = s.addBulk(b[i:i+used], done); err != nil {
+			if err = s.addBulk(b[i:i+used], onReply); err != nil {
 				return i + used - 1, err
 			}
 		} else {
 			if used = bytes.IndexByte(b[i:], '\n') + 1; used == 0 {
 				used = len(b) - i
 			}
-			if err = s.addLine(b[i:i+used], done); err != nil {
+			if err = s.addLine(b[i:i+used], onReply); err != nil {
 				return i, err
 			}
 		}
@@ -63,13 +63,13 @@ func (s *scanner) scan(b []byte, done func(kind byte, head []byte) error) (int, 
 	return len(b), nil
 }
 
-// addBulk consumes the next part of a bulk string.
-func (s *scanner) addBulk(b []byte, done func(byte, []byte) error) error {
+// consumeBulkBytes consumes the next part of a bulk string.
+func (s *scanner) addBulk(b []byte, onReply func(byte, []byte) error) error {
 	s.addHead(b[:max(min(len(b), s.remaining-len("\r\n")), 0)])
 	if s.remaining -= len(b); s.remaining > 0 {
 		return nil
 	}
-	return s.endValue(done)
+	return s.endValue(onReply)
 }
 
 func (s *scanner) addHead(b []byte) {
@@ -78,8 +78,8 @@ func (s *scanner) addHead(b []byte) {
 	}
 }
 
-// addLine consumes the next part of a line. b must not extend past the end of that line.
-func (s *scanner) addLine(b []byte, done func(byte, []byte) error) error {
+// consumeLineBytes consumes the next part of a RESP line. b must not extend past that line.
+func (s *scanner) addLine(b []byte, onReply func(byte, []byte) error) error {
 	s.line = append(s.line, b...)
 	if s.kind == 0 {
 		s.kind = s.line[0]
@@ -108,20 +108,21 @@ func (s *scanner) addLine(b []byte, done func(byte, []byte) error) error {
 	if !whole {
 		return errInvalidRESP
 	}
-	return s.endLine(line[0], line[1:], done)
+	return s.endLine(line[0], line[1:], onReply)
 }
 
-// endLine handles a complete line. kind is its first byte, and rest is the remainder without CRLF.
-func (s *scanner) endLine(kind byte, rest []byte, done func(byte, []byte) error) error {
+// handleCompleteLine handles a whole RESP line. kind is its first byte, and rest is the remainder
+// without CRLF.
+func (s *scanner) endLine(kind byte, rest []byte, onReply func(byte, []byte) error) error {
 	switch kind {
 	case '+', '-', ',', '(', '_':
 		s.addHead(rest)
-		return s.endValue(done)
+		return s.endValue(onReply)
 	case ':':
 		if _, err := strconv.ParseInt(string(rest), 10, 64); err != nil {
 			return errInvalidRESP
 		}
-		return s.endValue(done)
+		return s.endValue(onReply)
 	}
 	n, err := strconv.Atoi(string(rest))
 	null := n == -1 && (kind == '$' || kind == '*')
@@ -129,13 +130,13 @@ func (s *scanner) endLine(kind byte, rest []byte, done func(byte, []byte) error)
 	case err != nil, n < 0 && !null:
 		return errInvalidRESP
 	case null:
-		return s.endValue(done)
+		return s.endValue(onReply)
 	case kind == '$', kind == '=', kind == '!':
 		return s.beginBulk(n)
 	case kind == '%':
-		return s.beginList(n, 2*n, done)
+		return s.beginList(n, 2*n, onReply)
 	default:
-		return s.beginList(n, n, done)
+		return s.beginList(n, n, onReply)
 	}
 }
 
@@ -148,23 +149,23 @@ func (s *scanner) beginBulk(n int) error {
 	return nil
 }
 
-// beginList starts an array or a map. values equals elements for an array, and is twice as large
-// for a map.
-func (s *scanner) beginList(elements, values int, done func(byte, []byte) error) error {
+// beginArrayOrMap starts a RESP array or map. values is the number of values to read: one for each
+// element of an array, and two for each element of a map.
+func (s *scanner) beginList(elements, values int, onReply func(byte, []byte) error) error {
 	if elements > maxReplyElements-s.elements || len(s.open) == maxReplyDepth {
 		return errHugeReply
 	}
 	s.elements += elements
 	if elements == 0 {
-		return s.endValue(done)
+		return s.endValue(onReply)
 	}
 	s.open = append(s.open, values)
 	return nil
 }
 
-// endValue finishes a value, and each array or map whose last value it is. If that completes the
-// reply, endValue calls done.
-func (s *scanner) endValue(done func(byte, []byte) error) error {
+// finishValue ends a RESP value, and each array or map that this value completes. At the end of the
+// whole reply, it calls onReply.
+func (s *scanner) endValue(onReply func(byte, []byte) error) error {
 	s.headDone = true
 	for len(s.open) > 0 {
 		last := len(s.open) - 1
@@ -176,5 +177,5 @@ func (s *scanner) endValue(done func(byte, []byte) error) error {
 	}
 	kind, head := s.kind, s.head
 	s.kind, s.head, s.headDone, s.bytes, s.elements = 0, s.head[:0], false, 0, 0
-	return done(kind, head)
+	return onReply(kind, head)
 }

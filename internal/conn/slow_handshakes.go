@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// After a delayed handshake, handshakes count as slow for up to slowPeriodFactor times the delay,
-// and for maxSlowPeriod at most. With a factor of 5, or a limit of 5 s, the clients of a fleet
-// resume dialling before the server has worked off their earlier handshakes.
+// After a delayed TLS handshake, a client avoids new connections for up to slowPeriodFactor times
+// the delay, and for maxSlowPeriod at most. With a factor of 5, or a limit of 5 s, many clients
+// would resume dialling before the server has finished their earlier handshakes.
 const (
 	slowPeriodFactor = 30
 	maxSlowPeriod    = 10 * time.Second
 )
 
-// SlowHandshakes records whether a server has recently delayed a TLS handshake. It is safe for
-// concurrent use.
+// SlowHandshakeDetector records whether a server has recently delayed a TLS handshake. It is safe
+// for concurrent use.
 //
 // Redis does handshakes on the thread that serves all requests, and a client opens new connections
 // when its requests are delayed. So a fleet could keep a server busy with handshakes forever. While
@@ -24,11 +24,11 @@ type SlowHandshakes struct {
 	until atomic.Pointer[time.Time] // nil unless handshakes count as slow
 }
 
-// noteHandshake records how long a successful handshake took. A failed handshake must not be
-// recorded, because a dead server needs new connections. connect is how long the network connection
-// took to open, and an idle server needs up to twice that time for a handshake.
-func (s *SlowHandshakes) noteHandshake(took, connect time.Duration) {
-	half := min(slowPeriodFactor*(took-2*connect), maxSlowPeriod) / 2
+// noteHandshake records how long a successful TLS handshake took. A failed handshake must not be
+// recorded, because a dead server needs new connections. dialTime is how long the network
+// connection took to open. An idle server needs up to twice that time for a handshake.
+func (s *SlowHandshakes) noteHandshake(handshakeTime, dialTime time.Duration) {
+	half := min(slowPeriodFactor*(handshakeTime-2*dialTime), maxSlowPeriod) / 2
 	if half <= 0 {
 		return
 	}
@@ -41,7 +41,7 @@ func (s *SlowHandshakes) noteHandshake(took, connect time.Duration) {
 	}
 }
 
-// Active reports whether the server's handshakes count as slow now.
+// IsSlow reports whether the server has recently delayed a TLS handshake.
 func (s *SlowHandshakes) Active() bool {
 	until := s.until.Load()
 	if until == nil {

@@ -6,29 +6,30 @@ import (
 	"time"
 )
 
-// spareInterval is how long a dial runs before a spare dial starts in parallel, and how long each
-// spare dial lasts.
+// spareDialInterval is how long a dial runs before an extra dial starts in parallel. It is also the
+// timeout of each extra dial.
 const spareInterval = time.Second
 
-// netDial opens a network connection, and returns when ctx ends.
+// netDialFunc opens a network connection, and returns when ctx ends.
 type netDial func(ctx context.Context) (net.Conn, error)
 
-// dialWithSpares dials with first, and in parallel with spare after each spareInterval at which
-// wanted returns true. It returns the earliest connection, or the error of first.
+// dialWithSpareDials calls firstDial. While that dial is unanswered, it also calls spareDial once
+// per spareDialInterval, if wantsSpare returns true. It returns the earliest connection, or the
+// error of firstDial.
 //
 // The kernel repeats an unanswered SYN from the same port, so a load balancer or a router sends
 // each copy to the same dead end. A spare dial has another port. The first dial keeps running,
 // because the route may only be slow. The errors of spares are dropped, because callers take a
 // refused connection as evidence that a server has stopped.
-func dialWithSpares(ctx context.Context, first, spare netDial, wanted func() bool) (net.Conn, error) {
+func dialWithSpares(ctx context.Context, firstDial, spareDial netDial, wantsSpare func() bool) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	spared := make(chan net.Conn, 1)
 	timer := time.AfterFunc(spareInterval, func() {
 		defer cancel()
-		spared <- dialSpares(ctx, spare, wanted)
+		spared <- dialSpares(ctx, spareDial, wantsSpare)
 	})
-	conn, err := first(ctx)
+	conn, err := firstDial(ctx)
 	if timer.Stop() {
 		return conn, err
 	}
@@ -43,13 +44,13 @@ func dialWithSpares(ctx context.Context, first, spare netDial, wanted func() boo
 	return other, nil
 }
 
-// dialSpares dials once in each spareInterval until it has a connection. It returns nil when ctx
-// ends first.
-func dialSpares(ctx context.Context, spare netDial, wanted func() bool) net.Conn {
+// repeatSpareDials dials once in each spareDialInterval until it has a connection. It returns nil
+// if ctx ends first.
+func dialSpares(ctx context.Context, spareDial netDial, wantsSpare func() bool) net.Conn {
 	for ctx.Err() == nil {
 		interval, cancel := context.WithTimeout(ctx, spareInterval)
-		if wanted() {
-			if conn, err := spare(interval); err == nil {
+		if wantsSpare() {
+			if conn, err := spareDial(interval); err == nil {
 				cancel()
 				return conn
 			}

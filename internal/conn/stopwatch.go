@@ -2,12 +2,12 @@ package conn
 
 import "time"
 
-// stopwatch times the first replies of a pipeline, which excludes a WAIT at the pipeline's end.
+// replyTimer times the first replies of a pipeline, which excludes a WAIT at the pipeline's end.
 // rueidis returns all replies together, so the time must be taken where the bytes are read.
 type stopwatch struct {
 	started     time.Time
-	repliesLeft int           // how many more replies stop the stopwatch
-	took        time.Duration // 0 until the stopwatch has stopped
+	repliesLeft int           // how many more replies must arrive before the timing stops
+	took        time.Duration // 0 until the last timed reply has arrived
 }
 
 func (s *stopwatch) countReply() {
@@ -20,8 +20,8 @@ func (s *stopwatch) countReply() {
 	}
 }
 
-// StartStopwatch starts timing the next n replies. Use it only on the connection from
-// [Server.Exclusive], which no other request shares.
+// StartTimingReplies starts timing the next n replies. Use it only on the connection from
+// [Server.ExclusiveConn], which no other request shares.
 func (c *Conn) StartStopwatch(n int) {
 	p := &c.wire.protocol
 	p.mu.Lock()
@@ -29,7 +29,8 @@ func (c *Conn) StartStopwatch(n int) {
 	p.stopwatch = stopwatch{started: time.Now(), repliesLeft: n}
 }
 
-// Stopwatch returns the time from StartStopwatch to the last timed reply, or 0 if that is unknown.
+// TimedRepliesDuration returns the time from StartTimingReplies to the last timed reply, or 0 if
+// that time is unknown.
 func (c *Conn) Stopwatch() time.Duration {
 	p := &c.wire.protocol
 	p.mu.Lock()

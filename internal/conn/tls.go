@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// handshake runs the TLS handshake on a new connection to address, and closes conn if that fails.
-// connect is how long conn took to open.
-func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, address string, connect time.Duration) (net.Conn, error) {
+// runTLSHandshake runs the TLS handshake on a new connection to address, and closes conn if that
+// fails. dialTime is how long conn took to open.
+func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, address string, dialTime time.Duration) (net.Conn, error) {
 	if d.HandshakeLog != nil {
-		end := d.HandshakeLog.watch(address, connect)
+		end := d.HandshakeLog.watch(address, dialTime)
 		defer end()
 	}
 	began := time.Now()
@@ -29,13 +29,13 @@ func (d *dialer) handshake(ctx context.Context, conn net.Conn, t *tls.Config, ad
 		return nil, err
 	}
 	if d.SlowHandshakes != nil {
-		d.SlowHandshakes.noteHandshake(time.Since(began), connect)
+		d.SlowHandshakes.noteHandshake(time.Since(began), dialTime)
 	}
 	return encrypted, nil
 }
 
-// peerOf returns the address that conn has reached, with the IP address if that is known. So a host
-// name and its IP address give the same result, and the hosts of one name give different results.
+// peerAddressOf returns the address that conn has reached, with the IP address if known. So a host
+// name and its IP address give the same result, and each IP address of one name gives its own.
 func (d *dialer) peerOf(conn net.Conn, dialled string) string {
 	if d.hostOf(conn) == "" {
 		return dialled
@@ -43,8 +43,8 @@ func (d *dialer) peerOf(conn net.Conn, dialled string) string {
 	return conn.RemoteAddr().String()
 }
 
-// withSessionsOf returns a TLS config that keeps the cached sessions of peer apart from those of
-// other servers. It leaves t unchanged.
+// withPerPeerSessionCache returns a TLS config that keeps the cached sessions of peer apart from
+// those of other servers. It leaves t unchanged.
 func withSessionsOf(peer string, t *tls.Config) *tls.Config {
 	if t.ClientSessionCache == nil {
 		return t
@@ -54,10 +54,10 @@ func withSessionsOf(peer string, t *tls.Config) *tls.Config {
 	return t
 }
 
-// peerSessions adds a server's address to the keys of the program's session cache. crypto/tls uses
-// only ServerName as the key, but a session is valid at one server process, and several servers can
-// share a name: the nodes of a cluster, sentinels and their servers, or the ports of one host. They
-// would overwrite each other's sessions.
+// peerSessionCache adds a server's address to the keys of the program's session cache. crypto/tls
+// uses only ServerName as the key, but a session is valid at one server process, and several
+// servers can share a name: the nodes of a cluster, sentinels and their servers, or the ports of
+// one host. They would overwrite each other's sessions.
 type peerSessions struct {
 	cache tls.ClientSessionCache
 	peer  string

@@ -6,16 +6,17 @@ import (
 	"unicode"
 )
 
-// echoPrefix is how many leading bytes of a password a reply must contain to count as quoting the
-// password. Servers shorten long arguments, such as tokens.
+// minQuotedPasswordBytes is how many leading bytes of a password a reply must contain to count as
+// quoting the password. Servers shorten long arguments, such as tokens.
 const echoPrefix = 10
 
 var (
-	// unknownLogin matches what Redis says before it quotes the arguments of a log-in.
+	// unknownLoginCommandPattern matches Redis's error for an unknown AUTH or HELLO, up to where it
+	// quotes the arguments.
 	unknownLogin = regexp.MustCompile(`(?i)^.*?(auth|hello).*?with args beginning with: `)
-	// noEcho matches the replies of Redis that never quote a password. They can contain one by
-	// chance, such as "password" or the user's name. Redacting such a reply would hide the cause and
-	// reveal the password.
+	// passwordFreeReplyPattern matches the replies of Redis that never quote a password. Such a reply
+	// can contain the password by chance, if that is "password" or the user's name. Redacting it would
+	// hide the cause and reveal the password.
 	noEcho = regexp.MustCompile(`^(WRONGPASS invalid username-password pair or user is disabled|AUTH <password> called without|` +
 		`NOPERM .* has no permissions to|DENIED .* in protected mode)`)
 )
@@ -26,8 +27,8 @@ type RedactedError struct{ reply Reply }
 
 func (e *RedactedError) Error() string { return e.reply.Text }
 
-// Redact returns the error of a login without the password that the server has quoted. [Of] gives
-// the result the same Kind. An error that quotes no password is returned unchanged.
+// RedactPassword removes a password that the server has quoted in the error of a login. [FromError]
+// gives the result the same Kind. An error that quotes no password is returned unchanged.
 func Redact(err error, password string) error {
 	r := Of(err)
 	text := RedactText(r.Text, password)
@@ -38,8 +39,8 @@ func Redact(err error, password string) error {
 	return &RedactedError{r}
 }
 
-// RedactText truncates a server's reply to a login where it begins to quote the password. The end
-// of the quotation is unknown, because servers escape and shorten what they quote.
+// RedactPasswordInText cuts off a server's reply where it begins to quote the password. The end of
+// the quotation is unknown, because servers escape and shorten what they quote.
 func RedactText(text, password string) string {
 	if password == "" || noEcho.MatchString(text) {
 		return text
@@ -55,8 +56,8 @@ func RedactText(text, password string) string {
 	return text
 }
 
-// echoesAt reports whether the password begins at text[i]. A short password must be a whole word:
-// to hide "pass" in "invalid username-password pair" would give the password away.
+// passwordBeginsAt reports whether the password begins at text[i]. A short password must be a whole
+// word: hiding "pass" in "invalid username-password pair" would give the password away.
 func echoesAt(text string, i int, password string) bool {
 	if len(password) >= echoPrefix {
 		return strings.HasPrefix(text[i:], password[:echoPrefix])

@@ -15,33 +15,33 @@ import (
 	"github.com/redlatch/redlatch/pubsub"
 )
 
-// callSentinels are the errors that describe the outcome of one particular call.
+// callOutcomeErrors are the sentinel errors that describe the outcome of one particular call.
 var callSentinels = []error{
 	fault.ErrNotAcquired, fault.ErrNotHeld, fault.ErrLost, fault.ErrClosed, fault.ErrUnavailable, fault.ErrRefused,
 	fault.ErrNotReplicated, fault.ErrReentry, fault.ErrWrongType, fault.ErrBadName, fault.ErrPending, fault.ErrNotStarted,
 	fault.ErrUnreleased, fault.ErrBadTicket, fault.ErrTicketSpent, fault.ErrExceedsTotal, fault.ErrWaitExpired,
 }
 
-// EndOf returns an error that matches both ctx.Err() and the cause of a caller's context. The cause
-// can be the error of another call, as under an errgroup or a lost hold. So the result keeps the
-// cause's text and matches the caller's own errors, but none of callSentinels.
+// ContextErrWithCause returns an error that matches both ctx.Err() and the cause of a caller's
+// context. The cause can be the error of another call, as under an errgroup or a lost hold. So the
+// result keeps the cause's text and matches the caller's own errors, but none of callOutcomeErrors.
 //
-// closed says that the call's own client accepts no more calls. A cause of ErrClosed then applies
-// to this call too, and the result matches it.
-func EndOf(ctx context.Context, closed bool) error {
+// clientClosing is true if the call's own client accepts no more calls. A cause of ErrClosed then
+// applies to this call too, and the result matches it.
+func EndOf(ctx context.Context, clientClosing bool) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if cause == nil || errors.Is(cause, err) {
 		return err
 	}
 	err = fmt.Errorf("%w: %w", err, &foreignCause{cause})
-	if closed && errors.Is(cause, fault.ErrClosed) {
+	if clientClosing && errors.Is(cause, fault.ErrClosed) {
 		return fault.Marked(err, fault.ErrClosed)
 	}
 	return err
 }
 
-// foreignCause wraps the cause of a caller's context, which may be the error of another call. It
-// has no Unwrap, so that errors.Is finds none of callSentinels in the cause.
+// contextCauseError wraps the cause of a caller's context, which may be the error of another call.
+// It has no Unwrap, so that errors.Is finds none of callOutcomeErrors in the cause.
 type foreignCause struct{ cause error }
 
 func (e *foreignCause) Error() string { return e.cause.Error() }
@@ -50,7 +50,8 @@ func (e *foreignCause) Is(target error) bool {
 	return !slices.Contains(callSentinels, target) && errors.Is(e.cause, target)
 }
 
-// As hides the errors that this package would mistake for a server's response to the current call.
+// As is like errors.As on the cause, but hides the error types that would be mistaken for a
+// server's response to the current call.
 func (e *foreignCause) As(target any) bool {
 	switch target.(type) {
 	case **requestError, **unavailableError, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,

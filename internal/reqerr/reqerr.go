@@ -23,7 +23,7 @@ type requestError struct{ err error }
 func (e *requestError) Error() string { return e.err.Error() }
 func (e *requestError) Unwrap() error { return e.err }
 
-// FailedRequest marks err as the failure of one request to a server.
+// MarkFailedRequest marks err as the failure of one request to a server.
 func FailedRequest(err error) error { return &requestError{err} }
 
 // IsFailedRequest reports whether err is the failure of a request, as opposed to the end of a call
@@ -62,8 +62,8 @@ func isPermanentRefusal(err error) bool {
 	return r.IsReply() && !r.MayBeTemporary() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
 }
 
-// DescribeOpenError makes an error of Open match ErrUnavailable and ErrRefused, if the error is a
-// permanent refusal. It returns other errors unchanged.
+// MarkIfPermanentRefusal makes a permanent refusal during Open match ErrUnavailable and ErrRefused.
+// It returns other errors unchanged.
 func DescribeOpenError(err error) error {
 	if isPermanentRefusal(err) {
 		return fault.Marked(err, &unavailableError{err})
@@ -78,28 +78,28 @@ func (e *unavailableError) Unwrap() error {
 	return e.err
 }
 
-// Unanswered reports whether a caller's error is about a request whose time ran out before a reply.
+// DeadlineBeforeReply reports whether err says that a request's context ended before the reply.
 func Unanswered(err error) bool {
 	failed, ok := errors.AsType[*unavailableError](err)
 	return ok && fault.IsEndOfContext(failed.err)
 }
 
-// RequestTimedOut is like Unanswered, but includes the timeouts of the network.
+// RequestTimedOut reports whether a request's context or a network timeout has ended the request.
 func RequestTimedOut(err error) bool {
 	failed, ok := errors.AsType[*unavailableError](err)
 	return ok && (fault.IsEndOfContext(failed.err) || conn.IsTimeout(failed.err))
 }
 
-// ChooseAnotherName is the advice for a name whose key holds other data.
+// AdviceChooseAnotherName is the advice for a name whose key holds other data.
 const ChooseAnotherName = "choose a different name"
 
-// UseSameKind is the advice for a name whose key holds a lock of another kind. It suggests the same
-// kind first, because another name would end the exclusion with that lock's users.
+// AdviceUseSameLockKind is the advice for a name whose key holds a lock of another kind. It
+// suggests that kind first, because a lock with another name would not exclude that lock's users.
 const UseSameKind = "the name is in use by a different kind of lock; use the same kind to share that lock, or, for unrelated work, " +
 	ChooseAnotherName
 
-// Describe turns the error of a request into the error for the caller. It adds the sentinel that
-// callers test for, and advice where there is any.
+// ToCallerError turns the error of a request into the error for the caller. It adds the sentinel
+// that callers test for, and advice where there is any.
 func Describe(err error) error {
 	if err == nil {
 		return nil
@@ -123,7 +123,7 @@ func Describe(err error) error {
 	}
 	var request *requestError
 	switch {
-	case errors.Is(err, fault.ErrUnavailable): // Describe has seen this error before
+	case errors.Is(err, fault.ErrUnavailable): // the error was converted before
 		return err
 	case errors.As(err, new(*pubsub.RefusedError)): // this error has its own advice
 		return &unavailableError{err}
@@ -162,9 +162,9 @@ func AddStringLockAdvice(err error) error {
 	}
 }
 
-// RanNothing reports whether a failed request certainly had no effect. All other failed requests
-// are in doubt: a lost reply proves nothing, and a script that fails half-way has run its first
-// half.
+// CertainlyHadNoEffect reports whether a failed request certainly had no effect. All other failed
+// requests are in doubt: a lost reply proves nothing, and a script that fails half-way has run its
+// first half.
 func RanNothing(err error) bool { return conn.NotSent(err) || reply.Of(err).RanNothing() }
 
 // KeyHoldsOtherData reports whether err means that the key holds other data or another kind of
@@ -194,26 +194,26 @@ func ConnectionBroke(err error) bool {
 	return Retryable(err) && conn.IsBrokenConn(err)
 }
 
-// WithOutage combines end, the reason why a call has stopped, with the outage that kept the call
-// from acquiring the lock. If the server did not answer until the wait limit, the error is not
-// ErrNotAcquired: the lock may have been free.
-func WithOutage(end, outage error) error {
+// JoinWithOutageErr combines the reason why a call has stopped with the outage that kept the call
+// from its lock. If the server did not answer until the wait limit, the result is not
+// ErrNotAcquired, because the lock may have been free.
+func WithOutage(stopReason, outageErr error) error {
 	switch {
-	case end == nil || outage == nil:
-		return end
-	case errors.Is(end, fault.ErrNotAcquired) && errors.Is(outage, fault.ErrWaitExpired):
-		return Describe(outage)
-	case errors.Is(end, fault.ErrNotAcquired):
-		return fault.Marked(fmt.Errorf("the wait ended: %w", Describe(outage)), fault.ErrWaitExpired)
+	case stopReason == nil || outageErr == nil:
+		return stopReason
+	case errors.Is(stopReason, fault.ErrNotAcquired) && errors.Is(outageErr, fault.ErrWaitExpired):
+		return Describe(outageErr)
+	case errors.Is(stopReason, fault.ErrNotAcquired):
+		return fault.Marked(fmt.Errorf("the wait ended: %w", Describe(outageErr)), fault.ErrWaitExpired)
 	default:
-		return fmt.Errorf("%w (previous error: %w)", end, Describe(outage))
+		return fmt.Errorf("%w (previous error: %w)", stopReason, Describe(outageErr))
 	}
 }
 
-// ErrLate means that a grant arrived after its validity had already expired.
+// ErrGrantTooLate means that a grant arrived after its validity had already expired.
 var ErrLate error = &unavailableError{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
 
-// UnconfirmedRelease returns the error for a release that failed with err, and may not have reached
+// WrapUnconfirmedRelease returns the caller's error for a failed release that may not have reached
 // the server.
 func UnconfirmedRelease(err error) error {
 	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", Describe(err))

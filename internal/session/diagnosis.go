@@ -9,8 +9,8 @@ import (
 	"github.com/redlatch/redlatch/internal/reqerr"
 )
 
-// IsDown reports whether a call has failed with err because the resource's master does not answer
-// or refuses requests. A master whose replies still arrive, however late, is not down.
+// IsMasterDown reports whether err means that the resource's master does not answer, or refuses
+// requests. A master whose replies arrive late is not down.
 func (r *Resource) IsDown(err error) bool {
 	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
 		return false
@@ -30,7 +30,7 @@ func isLateReply(err error) bool {
 		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrLate) || errors.Is(err, net.ErrClosed)
 }
 
-// Overloaded reports whether calls have lately waited long for the credits of key's master.
+// IsMasterOverloaded reports whether calls have lately waited long for the credits of key's master.
 func (s *Session) Overloaded(key string) bool {
 	master := s.Servers.Master(key)
 	s.overloads.mu.Lock()
@@ -38,9 +38,8 @@ func (s *Session) Overloaded(key string) bool {
 	return s.overloads.byMaster[master] != nil
 }
 
-// ExpectsNoSendDelay reports whether the client expects to send a request for the resource at once:
-// it knows the master, and calls neither wait for that master's credits nor have lately waited
-// long.
+// ExpectsNoSendDelay reports whether a request for the resource can probably be sent at once. That
+// requires a known master that is not overloaded, and for whose credits no call is waiting.
 func (r *Resource) ExpectsNoSendDelay() bool {
 	s := r.Session
 	if !s.isConnected() {

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// AfterCallLocked runs a call's final request in the background, with the given timeout, so that
-// the call can return without waiting for the reply. The request counts as a call in flight, so a
-// shutdown waits for it. Call AfterCallLocked before the call's own FinishLocked.
+// StartFinalRequestLocked runs a call's final request in the background, with the given timeout, so
+// that the call can return without waiting for the reply. The request counts as a call in flight,
+// so a shutdown waits for it. Call this method before FinishCallLocked.
 func (s *Session) AfterCallLocked(timeout time.Duration, request func(ctx context.Context)) {
 	if s.Life.Err() != nil {
 		return

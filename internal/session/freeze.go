@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// runDetectingFreeze runs work, and reports whether this process has meanwhile stopped running for
-// so long that requests to a healthy server can time out. Serverless platforms freeze a process
-// between two invocations. The context of work is cancelled when the process resumes after a
-// freeze, and when work has returned.
+// runDetectingFreeze runs work, and reports whether this process was frozen meanwhile, long enough
+// for requests to time out. Serverless platforms freeze a process between two invocations. The
+// context of work is cancelled after a freeze, and when work has returned.
 func (s *Session) runDetectingFreeze(work func(context.Context)) (frozen bool) {
 	ctx, cancel := context.WithCancel(s.Life)
 	limit := min(s.Config.Timeout, s.Config.ConnectTimeout) / 3

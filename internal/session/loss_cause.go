@@ -8,18 +8,17 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// ExplainVanishedHold takes the error for a hold that has vanished from Redis, and adds the likely
-// causes: a flush whose check of the holds may still be running, and a master that evicts keys.
-// Without such a cause it returns loss unchanged.
-func (s *Session) ExplainVanishedHold(loss error) error {
+// ExplainVanishedHold adds likely causes to the error of a hold that has vanished from Redis. The
+// causes are a recent flush, and a master that evicts keys. Without either, the error is unchanged.
+func (s *Session) ExplainVanishedHold(lossErr error) error {
 	flushedLately := func(n *topology.Node) bool {
 		return time.Since(n.Server.LastFlush()) < flushCheckInterval+s.Config.Timeout
 	}
 	if slices.ContainsFunc(s.Servers.Masters(), flushedLately) {
-		loss = fmt.Errorf("%w; it may have been flushed: someone just ran FLUSHDB or FLUSHALL", loss)
+		lossErr = fmt.Errorf("%w; it may have been flushed: someone just ran FLUSHDB or FLUSHALL", lossErr)
 	}
 	if _, policy := s.evictions.list(); policy != "" {
-		loss = fmt.Errorf("%w; it may have been evicted: maxmemory-policy is %s", loss, policy)
+		lossErr = fmt.Errorf("%w; it may have been evicted: maxmemory-policy is %s", lossErr, policy)
 	}
-	return loss
+	return lossErr
 }

@@ -7,18 +7,16 @@ import (
 	"github.com/redlatch/redlatch/internal/reply"
 )
 
-// refusedMessagesEvery is the interval between the log lines about Pub/Sub messages that the server
-// has refused to publish.
+// publishWarningInterval is the interval between warnings that the server refuses PUBLISH.
 const refusedMessagesEvery = 10 * time.Minute
 
-// effectsWithoutMessages tells the log's reader what happens if the ACL allows the user no Pub/Sub
-// channels.
+// noPubSubEffectsText is the part of a log line that says what happens if the ACL forbids Pub/Sub.
 const effectsWithoutMessages = "so this user's waiters poll, other users' Go waiters wake up seconds late, " +
 	"Java waiters are not notified, and calls cannot wait for a fair lock"
 
-// NoteRefusedMessage records that the server has refused to publish a message about a key, and
-// returns the ACL rule that allows such messages. It logs that rule only at intervals, because each
-// release would repeat the warning. NoteRefusedMessage never blocks.
+// NoteRefusedPublish records that the server has refused a Pub/Sub message about key. It returns
+// the ACL rule that allows such messages. It logs that rule only at intervals, because each release
+// would repeat the warning. It never blocks.
 func (s *Session) NoteRefusedMessage(key string) (rule string) {
 	s.Servers.NoteRefusedMessage(key)
 	rule = reply.MessagesRule(config.ChannelPrefix, s.Servers.Sharded(key))

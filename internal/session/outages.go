@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// summaryEvery is the interval between the log lines about a continuing outage.
+	// outageSummaryInterval is the interval between the log lines about a continuing outage.
 	summaryEvery = 30 * time.Second
 	// recoveryPeriod is how long a server must work without a failure before its outage is logged as
 	// over. The delay merges intermittent failures into one outage. It also gives the client time to
@@ -26,17 +26,17 @@ const (
 	recoveryPeriod = 2 * time.Second
 
 	outageGoesOn = "an outage goes on"
-	// noMaster replaces the server's address in the outage of keys that have no known master.
+	// noMasterAddress stands in for a server's address in the log if a key has no known master.
 	noMaster = "(no master)"
 )
 
-// Outages merges all failures at one master into one outage, so that they do not flood the log. It
-// logs when the outage begins, a summary at intervals, and when the outage is over. Its methods
-// never block, and may be called with the client's mutex held.
+// OutageLog merges all failures at one master into one outage, to keep the log short. It logs each
+// outage's beginning, a summary at intervals, and the outage's end. Its methods never block, and
+// may be called with the client's mutex held.
 type Outages struct {
 	session   *Session
 	reviewNow chan struct{} // wakes watchMasters when an outage or an overload begins; capacity one
-	anyOutage atomic.Bool   // true if byAddress is not empty; lets successful requests skip mu
+	anyOutage atomic.Bool   // true if outageByAddress is not empty; lets successful requests skip mu
 
 	mu        sync.Mutex
 	byAddress map[string]*outage // the current outages by server address; guarded by mu
@@ -77,41 +77,40 @@ func addressOf(n *topology.Node) string {
 	return n.Address()
 }
 
-// RecordRenewals records the result of renewals at the master of key. err is nil if all succeeded;
-// otherwise failed is the number of holds that were not renewed. what is "locks" or "permits", and
-// a warning is logged once per outage for each of the two.
-func (a *Outages) RecordRenewals(key, what string, failed int, err error) {
+// RecordRenewalResult records the result of renewals at the master of key. err is nil if all
+// succeeded. holdKind is "locks" or "permits", and each kind gets one warning per outage.
+func (a *Outages) RecordRenewals(key, holdKind string, failedHolds int, err error) {
 	if err == nil || a.session.Life.Err() != nil {
 		a.recordSuccess(key)
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.warnUnrenewedLocked(a.requestFailedLocked(key, err), what, failed)
+	a.warnUnrenewedLocked(a.requestFailedLocked(key, err), holdKind, failedHolds)
 }
 
-// RecordOverdue is like RecordRenewals, for renewals that still await their replies after their
-// timeout. Their connection delivers other replies, so the master needs no probe.
-func (a *Outages) RecordOverdue(key, what string, overdue int, err error) {
+// RecordOverdueRenewals records renewals that have passed their timeout and still await their
+// replies. Their connection delivers other replies, so the master needs no probe.
+func (a *Outages) RecordOverdue(key, holdKind string, overdueHolds int, err error) {
 	n := a.session.Servers.Master(key)
-	if overdue == 0 || n == nil {
+	if overdueHolds == 0 || n == nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.warnUnrenewedLocked(a.failedLocked(n.Address(), err), what, overdue)
+	a.warnUnrenewedLocked(a.failedLocked(n.Address(), err), holdKind, overdueHolds)
 }
 
-func (a *Outages) warnUnrenewedLocked(o *outage, what string, failed int) {
-	if !slices.Contains(o.warnedKinds, what) {
-		o.warnedKinds = append(o.warnedKinds, what)
-		a.session.Log.Warn(what+" could not be renewed; retrying until their leases expire",
-			what, failed, "error", o.err)
+func (a *Outages) warnUnrenewedLocked(o *outage, holdKind string, failedHolds int) {
+	if !slices.Contains(o.warnedKinds, holdKind) {
+		o.warnedKinds = append(o.warnedKinds, holdKind)
+		a.session.Log.Warn(holdKind+" could not be renewed; retrying until their leases expire",
+			holdKind, failedHolds, "error", o.err)
 	}
 }
 
-// recordAttempt records the result of an attempt to acquire key; err is nil if the server replied
-// normally.
+// recordAcquireResult records the result of an attempt to acquire key. err is nil after a normal
+// reply.
 func (a *Outages) recordAttempt(key string, err error) {
 	// A server that grants nothing because it has just restarted (Config.RestartDelay) is reachable,
 	// so it counts as working. Package topology logs that delay.
@@ -123,8 +122,8 @@ func (a *Outages) recordAttempt(key string, err error) {
 	if errors.Is(err, context.Canceled) || !fault.WaitingHelps(reqerr.Describe(err)) {
 		return
 	}
-	// A broken connection is not an outage yet. Make watchMaster reconnect, which will show whether
-	// the server is down.
+	// A broken connection is not an outage yet. Make keepMasterConnected reconnect, which will show
+	// whether the server is down.
 	if reqerr.ConnectionBroke(err) {
 		if n := a.session.Servers.Master(key); n != nil {
 			n.Server.RequestProbe()
@@ -137,8 +136,8 @@ func (a *Outages) recordAttempt(key string, err error) {
 	o.failedAttempts++
 }
 
-// requestFailedLocked records a failed request in the outage of key's master, and returns that
-// outage. If the master did not reply, it also makes watchMaster probe the master.
+// recordFailedRequestLocked records a failed request in the outage of key's master, and returns
+// that outage. If the master did not reply, it also makes keepMasterConnected probe the master.
 func (a *Outages) requestFailedLocked(key string, err error) *outage {
 	n := a.session.Servers.Master(key)
 	o := a.failedLocked(addressOf(n), err)
@@ -150,8 +149,8 @@ func (a *Outages) requestFailedLocked(key string, err error) *outage {
 	return o
 }
 
-// failedLocked records err in the outage of the server at address, and returns that outage. If the
-// server has no outage yet, failedLocked creates the outage and logs its beginning.
+// recordFailureLocked records err in the outage of the server at address, and returns that outage.
+// The first failure creates the outage, and logs its beginning.
 func (a *Outages) failedLocked(address string, err error) *outage {
 	o := a.byAddress[address]
 	now := a.session.Now()
@@ -170,12 +169,11 @@ func (a *Outages) failedLocked(address string, err error) *outage {
 	return o
 }
 
-// recordSuccess records a successful request. If the master of key has an outage, the outage moves
-// towards outageRecovering.
+// recordSuccess records a successful request to the master of key, which may end an outage.
 func (a *Outages) recordSuccess(key string) {
 	a.updateOutage(key, func(n *topology.Node, o *outage) {
 		if o.state == outageUnreachable {
-			// Leave the change of state to watchMaster, and wake it. When watchMaster finds that an
+			// Wake keepMasterConnected, and let it change the outage's state. When it finds that an
 			// unreachable master is back, it also verifies the holds on that master.
 			n.Server.RequestProbe()
 		} else {
@@ -184,8 +182,8 @@ func (a *Outages) recordSuccess(key string) {
 	})
 }
 
-// RecordLoss adds a hold to the count of lost holds in the outage of key's master. It does nothing
-// if cause is not fault.ErrLost, or if the master has no outage.
+// RecordLostHold counts a lost hold in the outage of key's master. It does nothing unless cause is
+// fault.ErrLost and the master has an outage.
 func (a *Outages) RecordLoss(key string, cause error) {
 	if errors.Is(cause, fault.ErrLost) {
 		a.updateOutage(key, func(_ *topology.Node, o *outage) { o.lostHolds++ })
@@ -205,7 +203,7 @@ func (a *Outages) updateOutage(key string, updateLocked func(*topology.Node, *ou
 	}
 }
 
-// recordProbe records the result of watchMaster's probe of n. It reports whether n was unreachable
+// recordProbeResult records the result of a PING to master n. It reports whether n was unreachable
 // before and has now replied.
 func (a *Outages) recordProbe(n *topology.Node, err error) (cameBack bool) {
 	a.mu.Lock()
@@ -220,13 +218,13 @@ func (a *Outages) recordProbe(n *topology.Node, err error) (cameBack bool) {
 	return false
 }
 
-// unreachable returns the sorted addresses of the masters that have been unreachable for at least
-// the given time.
-func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
+// unreachableMasters returns the sorted addresses of the masters that have been unreachable for
+// minDuration or longer.
+func (a *Outages) unreachable(minDuration time.Duration) (addresses []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for address, o := range a.byAddress {
-		if o.state == outageUnreachable && a.session.Now().Sub(o.since) >= atLeast {
+		if o.state == outageUnreachable && a.session.Now().Sub(o.since) >= minDuration {
 			addresses = append(addresses, address)
 		}
 	}
@@ -234,9 +232,9 @@ func (a *Outages) unreachable(atLeast time.Duration) (addresses []string) {
 	return addresses
 }
 
-// review logs and removes the outages that are over, and logs the summaries that are due. It
-// reports whether any outage remains.
-func (a *Outages) review() (remaining bool) {
+// logProgressAndPrune logs and removes the outages that are over, and logs the summaries that are
+// due. It reports whether any outage remains.
+func (a *Outages) review() (anyOutageRemains bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s := a.session

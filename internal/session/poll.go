@@ -8,9 +8,8 @@ import (
 // noTTL is the TTL that Redis reports for a key that never expires.
 const noTTL = -time.Millisecond
 
-// PollDelay returns how long a waiter sleeps before it tries again if no message wakes it. The
-// delay is Config.FallbackPoll with a jitter of ±20%, or the lock's remaining time, ttl, if that
-// is shorter.
+// PollDelay returns how long a waiter sleeps between attempts if no release message wakes it. That
+// is Config.FallbackPoll with a jitter of ±20%, but no longer than ttl, the lock's remaining lease.
 func (s *Session) PollDelay(ttl time.Duration) time.Duration {
 	poll := s.Config.FallbackPoll
 	delay := poll - poll/5 + rand.N(2*poll/5+1)

@@ -19,11 +19,11 @@ type Resource struct {
 
 	invalid             error  // the error that every call returns; nil if the resource is valid
 	HashSlot            uint16 // the cluster hash slot of Key
-	clusterOnly         bool   // true if invalid applies only when the servers are a cluster
+	clusterOnly         bool   // true if validationErr applies only when the servers are a cluster
 	warnsOfClusterError bool   // true to log a name that works here but would be invalid on a cluster
 }
 
-// Naming holds the options of NewResource, which differ between the kinds of resources.
+// NamingOptions holds the options of NewResource, which differ between the kinds of resources.
 type Naming struct {
 	MapTwice bool // apply the name mapper twice; see config.Config.MapReadWriteTwice
 	Warn     bool // when not on a cluster, log the first name that a cluster would reject
@@ -70,8 +70,8 @@ func (r *Resource) InvalidateOnCluster(err error) {
 	}
 }
 
-// Invalid returns the error that makes the resource unusable on every topology, or nil. It omits an
-// error that applies only to a cluster.
+// ValidationErr returns the error that makes the resource unusable on every topology, or nil. It
+// omits an error that applies only to a cluster.
 func (r *Resource) Invalid() error {
 	if r.clusterOnly {
 		return nil
@@ -79,15 +79,15 @@ func (r *Resource) Invalid() error {
 	return r.invalid
 }
 
-// Usable returns nil if the name is valid on the client's servers. It first waits for the client's
-// initial connection, as Session.AwaitServers does. Once the client is connected, Usable ignores
-// ctx, because a release must run even if its context is done.
-func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
+// AwaitUsable waits for the client's first connection, and returns nil if the name is valid on the
+// client's servers. Once the client is connected, it ignores ctx, because a release must run even
+// if its context is done.
+func (r *Resource) Usable(ctx context.Context, maxWait time.Duration) error {
 	if err := r.Invalid(); err != nil {
 		return err
 	}
 	s := r.Session
-	if err := s.AwaitServers(ctx, wait); err != nil {
+	if err := s.AwaitServers(ctx, maxWait); err != nil {
 		return err
 	}
 	if r.invalid == nil {
@@ -105,8 +105,8 @@ func (r *Resource) Usable(ctx context.Context, wait time.Duration) error {
 	return nil
 }
 
-// Capture returns the context to attach to a call's events. It lets observers take what they need
-// from ctx while the call is still running; see event.Queue.Capture.
+// CaptureEventContext returns the context to attach to a call's events. It lets observers take what
+// they need from ctx while the call is still running; see event.Queue.Capture.
 func (r *Resource) Capture(ctx context.Context) context.Context {
 	if r.Session == nil {
 		return ctx
@@ -114,21 +114,21 @@ func (r *Resource) Capture(ctx context.Context) context.Context {
 	return r.Session.Events.Capture(ctx)
 }
 
-// Ready is like Usable, but also fails if ctx is already done.
-func (r *Resource) Ready(ctx context.Context, wait time.Duration) error {
+// AwaitUsableUnlessDone is like AwaitUsable, but also fails if ctx is already done.
+func (r *Resource) Ready(ctx context.Context, maxWait time.Duration) error {
 	if r.Invalid() == nil && ctx.Err() != nil {
 		return r.Session.ContextErr(ctx)
 	}
-	return r.Usable(ctx, wait)
+	return r.Usable(ctx, maxWait)
 }
 
-// ReadyToAcquire is like Ready, for an acquisition whose wait limit is wait. If wait is 0 and the
+// AwaitReadyToAcquire is like AwaitUsableUnlessDone, for an acquisition. If maxWait is 0 and the
 // client is not connected yet, it waits for a single connection attempt only.
-func (r *Resource) ReadyToAcquire(ctx context.Context, wait time.Duration) error {
-	if wait == 0 && r.Invalid() == nil && ctx.Err() == nil {
+func (r *Resource) ReadyToAcquire(ctx context.Context, maxWait time.Duration) error {
+	if maxWait == 0 && r.Invalid() == nil && ctx.Err() == nil {
 		if err := r.Session.TryServers(ctx); err != nil {
 			return err
 		}
 	}
-	return r.Ready(ctx, wait)
+	return r.Ready(ctx, maxWait)
 }

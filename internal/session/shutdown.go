@@ -49,26 +49,27 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	}
 }
 
-// drainedLocked reports whether Drain can stop waiting, given the parts' current counts.
+// isDrainedLocked reports whether Drain can stop waiting, given the client's current counts.
 //
-// Requests with an unknown outcome (InDoubt) normally keep Drain waiting. With mayGiveUp they do
-// not, if a master stays unreachable and whatever they wrote will expire in Redis anyway. cleanUp
-// still gives these requests one command timeout.
-func (s *Session) drainedLocked(left Counts, mayGiveUp bool) bool {
-	if left.Holds+s.callsInFlight != 0 {
+// Requests with an unknown outcome normally keep Drain waiting. With mayGiveUp, Drain ignores them
+// if a master stays unreachable and their writes will expire in Redis anyway. finishClosing still
+// gives these requests one command timeout.
+func (s *Session) drainedLocked(remaining Counts, mayGiveUp bool) bool {
+	if remaining.Holds+s.callsInFlight != 0 {
 		return false
 	}
-	if left.InDoubt == 0 {
+	if remaining.InDoubt == 0 {
 		return true
 	}
-	return mayGiveUp && left.InDoubt == left.Expiring && s.masterIsGoneLocked()
+	return mayGiveUp && remaining.InDoubt == remaining.Expiring && s.masterIsGoneLocked()
 }
 
-// failoverWait is how long Drain waits for a failover after a master has become unreachable.
+// drainFailoverWait is how long Drain waits for a failover after a master has become unreachable.
 const failoverWait = 10 * time.Second
 
-// masterIsGoneLocked reports whether some master has been unreachable for so long that Drain should
-// stop waiting for it: one command timeout, and at least failoverWait if a failover is possible.
+// hasLongUnreachableMasterLocked reports whether Drain should stop waiting for an unreachable
+// master. The limit is one command timeout, and at least drainFailoverWait if a failover is
+// possible.
 func (s *Session) masterIsGoneLocked() bool {
 	threshold := s.Config.Timeout
 	if s.Servers != nil && s.Servers.MayFailOver() {
@@ -77,8 +78,7 @@ func (s *Session) masterIsGoneLocked() bool {
 	return len(s.Outages.unreachable(threshold)) > 0
 }
 
-// incompleteDrainError returns the error of an incomplete drain, which wraps cause and states the
-// counts.
+// incompleteDrainError wraps cause, and states how many holds and requests a drain has left.
 func (c Counts) incompleteDrainError(cause error) error {
 	count := func(n int, noun string) string {
 		if n != 1 {
@@ -110,7 +110,7 @@ func withLockNames(err error, held []LiveHold) error {
 	return fmt.Errorf("%w; still held: %s", err, list)
 }
 
-// awaitCleanUp waits for cleanUp to finish, and reports whether it did. It gives up CancelGrace
+// awaitCleanUp reports whether the clean-up after Close has finished. It waits until CancelGrace
 // after ctx is done.
 func (s *Session) awaitCleanUp(ctx context.Context) (finished bool) {
 	select {
@@ -126,15 +126,15 @@ func (s *Session) awaitCleanUp(ctx context.Context) (finished bool) {
 	}
 }
 
-// Close closes the session without draining: waiting calls fail, and holds are cancelled, with
-// fault.ErrClosed. A held lock is left to expire in Redis, unless the work under it stops within
-// StopGrace. Close blocks until the client's goroutines have returned, and can be called again.
+// Close closes the session without draining. Waiting calls fail with fault.ErrClosed, and holds are
+// cancelled with that error. A held lock is left to expire in Redis, unless the work under it stops
+// within StopGrace. Close waits for the client's goroutines, and can be called again.
 func (s *Session) Close() {
 	s.beginToClose()
 	<-s.cleanUpDone
 }
 
-// beginToClose advances the state to Closed, cancels all holds, and starts cleanUp in the
+// beginToClose advances the state to Closed, cancels all holds, and starts finishClosing in the
 // background. From then on no call is admitted and no hold is granted. Further calls do nothing.
 func (s *Session) beginToClose() {
 	s.Mu.Lock()
@@ -151,17 +151,17 @@ func (s *Session) beginToClose() {
 	s.Mu.AfterUnlock(func() { go s.cleanUp() })
 }
 
-// cleanUp finishes the closing in three steps. First, functions that run under a hold get StopGrace
-// to return. Next, calls and releases in flight get one command timeout to undo their state in
-// Redis, such as a lock that was granted too late or an entry in a fair queue. Finally, cleanUp
-// stops the goroutines and closes the connections.
+// finishClosing runs in three steps. First, functions that run under a hold get StopGrace to
+// return. Next, calls and releases in flight get one command timeout to undo their state in Redis,
+// such as a late grant or an entry in a fair queue. Finally, the goroutines and connections are
+// stopped.
 func (s *Session) cleanUp() {
 	defer close(s.cleanUpDone)
 	s.awaitWork()
 	ctx, cancel := context.WithTimeout(s.Life, s.Config.Timeout)
 	defer cancel()
 	s.waitUntil(ctx, func() bool { return s.callsInFlight+s.countsLocked().InDoubt == 0 })
-	// Cancel Life under the mutex, so that GoLocked can't add a goroutine during workers.Wait.
+	// Cancel under the mutex, so that GoLocked can't add a goroutine during the Wait below.
 	s.Mu.Lock()
 	s.finalCounts = s.countsLocked()
 	s.cancelLife()

@@ -6,16 +6,16 @@ import (
 	"github.com/redlatch/redlatch/config"
 )
 
-// store identifies the data that a client works on, as far as its settings show. Two spellings of
-// one server's address count as different stores, because only a request could tell that they are
-// the same.
+// dataStoreID identifies the Redis data that a client works on, judged by the client's settings.
+// Two spellings of one server's address give different ids, because only a request could tell that
+// they are the same.
 type store struct {
 	servers  string
 	database int
-	// A proxy can choose the data by the login, or by the name in the TLS handshake.
+	// The login and the TLS name count too, because a proxy can choose the data by them.
 	username, password, tlsName string
-	// client is the client's id if a callback picks the server or the login. Callbacks can't be
-	// compared, so such a client shares its store with no other.
+	// clientID is set if a callback picks the server or the login. Callbacks can't be compared, so
+	// such a client's dataStoreID equals no other.
 	client string
 }
 
@@ -30,13 +30,13 @@ func storeOf(cfg *config.Config, clientID string) unique.Handle[store] {
 	return unique.Make(s)
 }
 
-// StoredKey defines "the same lock": a key in one store. It is equal (==) for resources with the
-// same data in Redis, whatever their kinds and clients. A hold counts only for its own client.
+// ResourceIdentity defines "the same lock": one key in one data store. Two resources with the same
+// data in Redis have equal (==) identities, whatever their kinds and clients. But a hold counts
+// only for its own client.
 type StoredKey struct {
 	store unique.Handle[store]
 	key   string
 }
 
-// StoredKey returns the store and the key that hold the resource's data. The resource must have a
-// session.
+// ResourceIdentity returns the resource's data store and key. The resource must have a session.
 func (r *Resource) StoredKey() StoredKey { return StoredKey{r.Session.store, r.Key} }

@@ -29,7 +29,7 @@ func (s *Session) InStopGraceLocked() bool {
 	return s.Life.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
 }
 
-// awaitWork waits, for at most StopGrace, until all functions that CountWork tracks have returned.
+// awaitFuncsUnderHolds waits, for at most StopGrace, until the functions under holds have returned.
 func (s *Session) awaitWork() {
 	grace, cancel := context.WithTimeout(s.Life, StopGrace)
 	defer cancel()

@@ -86,7 +86,7 @@ var lossRules = []rule{
 	},
 	{
 		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",
-		"return r.acceptsAroundTracking(kind, head)", "return OUT || r.acceptsAroundTracking(kind, head)",
+		"return r.acceptsAroundTracking(respType, firstString)", "return OUT || r.acceptsAroundTracking(respType, firstString)",
 	},
 	{
 		"losses: eviction that begins later is found", "internal/topology/memory.go",
