@@ -10,12 +10,12 @@ import (
 // This file predicts, without a request, whether an attempt for a lock would succeed. A multi-lock
 // uses the prediction to size its batches. A mistake costs time, but cannot affect exclusion.
 
-// contendedFor is how long a lock counts as contended after a multi-lock has waited for it.
+// contendedMarkTTL is how long a lock counts as contended after a multi-lock has waited for it.
 const contendedFor = 2 * time.Second
 
-// contendedLocks remembers the locks at which multi-locks have recently waited for another owner.
-// It is a hash table of fixed size, in which a new record replaces an older one that collides with
-// it. The client's mutex guards it.
+// recentlyContendedLocks remembers the locks for which a multi-lock has recently had to wait. It is
+// a hash table of fixed size, so a new lock can replace an older lock. The client's mutex guards
+// the table.
 type contendedLocks [256]struct {
 	hash  uint64
 	until clock.Instant
@@ -33,21 +33,21 @@ func (c *contendedLocks) has(key string, now clock.Instant) bool {
 	return record.hash == hash && now < record.until
 }
 
-// recordContention records that a multi-lock has waited for another owner of l.
+// markLockRecentlyContended makes SeemsFree return false for a while, after a wait for l.
 func (e *Engine) recordContention(l *Lock) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.contended.add(l.Key, e.now())
 }
 
-// inUseLocked reports whether this client holds the lock exclusively, or waits for it.
+// heldOrAwaitedLocallyLocked reports whether this client holds l exclusively, or waits for l.
 func (l *Lock) inUseLocked() bool {
 	e := l.Engine
 	return e.holders.exclusive[maphash.String(holdersSeed, l.Key)] != nil || e.waiters.FirstLocked(l.waitKey(0)) != nil
 }
 
-// SeemsFree reports whether the client expects to get the lock at once: it neither holds the lock
-// nor waits for it, and its multi-locks have not recently waited for it.
+// SeemsFree reports whether the client expects to get the lock at once. It returns false if the
+// client holds the lock or waits for the lock, or if a multi-lock has recently waited for the lock.
 func (l *Lock) SeemsFree() bool {
 	e := l.Engine
 	if e == nil {

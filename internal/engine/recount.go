@@ -14,13 +14,14 @@ import (
 // A failover may undo a recount. That is harmless: the owner still holds the lock at the new
 // master, and each later request sets the hold count anew.
 
-// tryRecountLocked lets the request skip its wait for replicas, if that is safe. Call it before
-// sending a request that keeps the hold count above 0 both before and afterwards.
+// trySkipReplicaWaitLocked lets the request skip its wait for replicas, if that is safe. Call it
+// before sending a re-entry, or a release after which the owner still holds the lock.
 func (c *change) tryRecountLocked() {
 	c.recount = c.mayRecountLocked() && c.ownerState.ledger.TryOnlyCount()
 }
 
-// mayRecountLocked reports whether the request would wait for replicas, and need not do so.
+// maySkipReplicaWaitLocked reports whether the request can safely skip its wait for replicas. It
+// returns false if there is no such wait anyway.
 func (c *change) mayRecountLocked() bool {
 	e := c.engine
 	watchdogLease := e.cfg.LockWatchdogTimeout
@@ -38,29 +39,29 @@ func (c *change) mayRecountLocked() bool {
 	}
 }
 
-// tryRecountLocked lets a re-entry skip the wait for replicas, unless the caller relies on more
-// than the hold count. It returns the fencing token for the new hold, because a failover may undo
-// the increment behind the token in the reply.
-func (a *acquisition) tryRecountLocked(c *change) (token int64) {
+// trySkipReplicaWaitLocked lets a re-entry skip the wait for replicas, unless the caller has set a
+// lease or a minimum hold. It returns the owner's current fencing token for the new hold. The newer
+// token in the reply is unsafe, because a failover could undo its increment.
+func (a *acquisition) tryRecountLocked(c *change) (fencingToken int64) {
 	if a.params.Lease > 0 || a.params.MinHold > 0 {
 		return 0
 	}
 	if a.lock.Kind.IsFenced() {
-		if token = a.ownerState.tokenLocked(); token == 0 {
+		if fencingToken = a.ownerState.tokenLocked(); fencingToken == 0 {
 			return 0
 		}
 	}
 	c.tryRecountLocked()
-	return token
+	return fencingToken
 }
 
-// planAfterChangeLocked plans the next renewal after an acquisition or a release. A request that
-// has skipped the wait for replicas must not postpone the renewal, or a loop of nested calls would
-// outlive its validity.
-func (e *Engine) planAfterChangeLocked(o *ownerState, sent clock.Instant, lease time.Duration) {
+// planRenewalAfterRequestLocked plans the next renewal after an acquisition or a release. A request
+// that has skipped the wait for replicas extends no validity, so it must not postpone the renewal.
+// A loop of re-entries would otherwise let the holds expire.
+func (e *Engine) planAfterChangeLocked(o *ownerState, sentAt clock.Instant, lease time.Duration) {
 	switch {
 	case !o.ledger.OnlyCounted():
-		e.planRenewalLocked(o, sent, lease)
+		e.planRenewalLocked(o, sentAt, lease)
 	case o.renewal.state == renewalUnplanned: // the owner's other holds ended during the request
 		lease = e.cfg.LockWatchdogTimeout
 		e.planRenewalLocked(o, o.validUntilLocked().Add(-e.cfg.Trust(lease)), lease)

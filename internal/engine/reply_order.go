@@ -16,32 +16,33 @@ import (
 // first hold or shows a loss; both take their numbers from Engine.requestCounter. A grant is
 // overtaken if a reply that contradicts it has a greater number than the grant's request.
 //
-//   - A grant that is not overtaken is the later fact. Conflicting holds are lost (displaceLocked).
+//   - A grant that is not overtaken is the later fact. Conflicting holds are lost
+//     (markConflictingHoldsLostLocked).
 //   - An overtaken grant may be the earlier or the later fact. It creates no hold, the resolver
 //     releases the lock, and the call tries again. The watchdog verifies the conflicting holds.
 //
-// Keeping both owners until Redis has been asked would leave two valid holds in one client.
-// Every grant passes checkGrantLocked, which applies the rule.
+// Keeping both owners until Redis has been asked would leave two valid holds in one client. Every
+// grant passes validateGrantLocked, which applies the rule.
 
-// errOvertaken means that another reply contradicts a grant, and may be newer than the grant. No
-// caller sees this error, because the call tries again.
+// errGrantOvertaken means that another reply contradicts a grant, and may be newer than the grant.
+// No caller sees this error, because the call tries again.
 var errOvertaken = errors.New("another reply contradicted the grant")
 
-// numberReplyLocked gives the next sequence number to a reply that has just granted the owner a
-// lock, or shown that the lock is lost.
+// assignReplyNumberLocked records the arrival order of a reply that has just granted the owner a
+// lock, or has shown that the lock is lost.
 func (e *Engine) numberReplyLocked(o *ownerState) { o.lastReply = e.requestCounter.Add(1) }
 
-// overtakenLocked reports whether a reply that contradicts the grant of hold has arrived since the
-// granted request began. request is that request's number. If such a reply gave the lock to another
-// owner, the watchdog verifies that owner's holds.
-func (e *Engine) overtakenLocked(hold *Hold, request uint64) bool {
+// grantOvertakenByOtherReplyLocked reports whether the grant of hold may be out of date. That is so
+// if a contradicting reply has arrived since the acquire request with the given number began. If
+// that reply gave the lock to another owner, the watchdog verifies that owner's holds.
+func (e *Engine) overtakenLocked(hold *Hold, requestNumber uint64) bool {
 	o := hold.ownerState
-	overtaken := o.lastReply > request
+	overtaken := o.lastReply > requestNumber
 	if !e.hasRivalLocked(hold.lock, o) {
 		return overtaken
 	}
 	for other := range e.ownerStates.all() { // rare, because Redis has lost a lock
-		if other.lastReply > request && other.conflictsLocked(hold) {
+		if other.lastReply > requestNumber && other.conflictsLocked(hold) {
 			e.checkHoldsLocked(other)
 			overtaken = true
 		}
@@ -49,15 +50,15 @@ func (e *Engine) overtakenLocked(hold *Hold, request uint64) bool {
 	return overtaken
 }
 
-// displaceLocked marks the holds of the owner other as lost if they conflict with granted, a hold
-// that Redis is known to have granted later.
+// markConflictingHoldsLostLocked marks another owner's holds as lost if they conflict with a new
+// hold. The caller must know that Redis has granted the new hold after the other owner's holds.
 func (e *Engine) displaceLocked(other *ownerState, granted *Hold) {
 	if other.conflictsLocked(granted) {
 		e.loseLocked(other, errGrantedAgain)
 	}
 }
 
-// conflictsLocked reports whether hold and the live holds of the owner o exclude each other.
+// conflictsWithHoldLocked reports whether hold and the owner's live holds exclude each other.
 func (o *ownerState) conflictsLocked(hold *Hold) bool {
 	if len(o.holds) == 0 || o.thread == hold.ownerState.thread || !o.lock.Overlaps(hold.lock) {
 		return false

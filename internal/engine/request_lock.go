@@ -14,16 +14,16 @@ import (
 var errRequestLockBusy = fault.Marked(
 	errors.New("another call by the same owner is still waiting for the server to respond"), reqerr.ErrNoAnswer)
 
-// requestLockPlace is a call's place in the queue for a request lock. Call awaitRelocking exactly
-// once on each place.
+// requestLockWaiter is a call's place in the queue for a request lock. Call
+// awaitRequestLockRelocking exactly once on each such value.
 //
 // A request lock is an in-process FIFO mutex for one owner and one Redis lock. Unlike the client's
 // mutex, it stays locked during a request, so only one request at a time changes the owner's hold
 // count.
 type requestLockPlace struct {
 	ownerState *ownerState
-	// lockPassed is closed when the previous call passes the request lock to this call. It is nil if
-	// the request lock was free and this call took it immediately.
+	// requestLockReceived is closed when the previous call passes the request lock to this call. It is
+	// nil if the request lock was free and this call took it immediately.
 	lockPassed chan struct{}
 }
 
@@ -38,7 +38,7 @@ func (o *ownerState) queueForRequestLockLocked() requestLockPlace {
 	return place
 }
 
-// awaitRelocking waits for the request lock. If it returns true, the caller must call
+// awaitRequestLockRelocking waits for the request lock. If it returns true, the caller must call
 // releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the call leaves the queue.
 func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
 	if c.lockPassed == nil {
@@ -62,8 +62,8 @@ func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
 	}
 }
 
-// withdrawLocked removes the call from the queue. If the call has received the request lock in the
-// meantime, withdrawLocked releases the request lock instead.
+// leaveQueueLocked removes the call from the queue. If the call has received the request lock in
+// the meantime, leaveQueueLocked releases the request lock instead.
 func (c requestLockPlace) withdrawLocked() {
 	o := c.ownerState
 	if i := slices.Index(o.requestQueue, c.lockPassed); i >= 0 {
@@ -73,10 +73,10 @@ func (c requestLockPlace) withdrawLocked() {
 	}
 }
 
-// takeRequestLockRelocking takes the request lock, for a request that sets an absolute hold count.
-// The current count must be certain for that. So if the reply to an earlier request was lost, the
-// function first waits for the resolver to settle that request. It fails if ctx is done first, or
-// if the resolver's next try fails.
+// takeRequestLockRelocking waits until the caller may send a request that sets the owner's hold
+// count, and takes the request lock. The current count must be certain. So if an earlier reply was
+// lost, the function first waits for the resolver to clean up. It fails if ctx is done first, or if
+// the resolver's next try fails.
 //
 // On success, the caller must defer releaseRequestLockLocked. The caller must not unlock the
 // client's mutex between applying its reply and that release.
@@ -96,17 +96,17 @@ func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	return err
 }
 
-// tryRequestLockLocked takes the request lock if it is free, and reports whether it did. Hand-offs
-// and the resolver use it, because they must not block.
+// tryTakeRequestLockLocked takes the request lock if it is free, and reports whether it did.
+// Hand-offs and the resolver use it, because they must not block.
 func (o *ownerState) tryRequestLockLocked() (acquired bool) {
 	acquired = !o.requestLocked
 	o.requestLocked = true
 	return acquired
 }
 
-// releaseRequestLockLocked passes the request lock to the next queued call, or frees it. If it is
-// now free and the outcome of one of the owner's requests is unknown, the function wakes the
-// resolver, which needs the request lock to settle that request.
+// releaseRequestLockLocked passes the request lock to the next queued call, or frees it. The
+// resolver needs the request lock to clean up after a lost reply. So the function wakes the
+// resolver if the request lock is now free and the owner has unresolved requests.
 func (o *ownerState) releaseRequestLockLocked() {
 	o.passRequestLockLocked()
 	if !o.requestLocked && o.inDoubt() {
@@ -114,8 +114,8 @@ func (o *ownerState) releaseRequestLockLocked() {
 	}
 }
 
-// passRequestLockLocked passes the request lock to the next queued call, or frees it if no call is
-// queued. Unlike releaseRequestLockLocked, it does not wake the resolver.
+// passOrFreeRequestLockLocked passes the request lock to the next queued call, or frees it if no
+// call is queued. Unlike releaseRequestLockLocked, it does not wake the resolver.
 func (o *ownerState) passRequestLockLocked() {
 	if len(o.requestQueue) == 0 {
 		o.requestLocked = false

@@ -15,20 +15,20 @@ import (
 	"github.com/redlatch/redlatch/internal/topology"
 )
 
-// unresolvedRequest records state that Redis may still keep for an owner: a hold count above the
-// owner's live holds, or an entry in the fair queue. The resolver removes that state.
+// unresolvedRequest describes a failed request that may have left data of its owner in Redis. That
+// data is a hold count that is too high, or an entry in the fair queue. The resolver removes it.
 type unresolvedRequest struct {
 	lock *Lock
 
-	// request is the number of the request whose reply was lost. The resolver writes a tombstone key
-	// with this number, which keeps the request from running later. It is 0 if no request can still
-	// run, and only the clean-up remains.
+	// requestNumber identifies the request whose reply was lost. The resolver writes a tombstone key
+	// with this number, which keeps the request from running later. The number is 0 if the request
+	// can't run any more.
 	request uint64
 
-	// awaitsLateReply is true while awaitLateReply waits for the reply to a cancelled call's request.
-	// If the reply arrives, the request can't run again, and needs no tombstone key. That saves
-	// memory: a tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands
-	// of requests a second.
+	// awaitsLateReply is true if the request's call was cancelled, and the reply may still arrive. If
+	// the reply arrives, the request can't run again, and needs no tombstone key. That saves memory: a
+	// tombstone stays in Redis for lifetime.TombstoneTTL, and callers can cancel thousands of requests
+	// a second.
 	awaitsLateReply bool
 
 	// keepsForMinHold is true for a release that leaves the lock taken until MinHold is over.
@@ -38,16 +38,17 @@ type unresolvedRequest struct {
 	// waiter. It is 0 if this request concerns a hold count and not the fair queue.
 	fairEntryTTL time.Duration
 
-	// until is the time by which the state in Redis has expired by itself, provided that the server
-	// ran the request within the command timeout. The resolver never gives up before that time.
+	// leaseExpiredBy is the time by which the request's data in Redis has expired by itself. That
+	// assumes that Redis ran the request within the command timeout. The resolver never gives up
+	// before this time.
 	until clock.Instant
 }
 
-// unresolvedSet collects the unresolved requests of one owner state, and lets calls wait for the
-// resolver. The owner is "in doubt" for as long as it has such a set.
+// unresolvedRequestSet collects the unresolved requests of one owner state, and lets calls wait for
+// the resolver. The owner is "in doubt" for as long as it has such a set.
 type unresolvedSet struct {
-	resolved chan struct{} // closed when the resolver has removed the last request from list
-	waiting  atomic.Int32  // counts the calls in awaitResolved
+	resolved chan struct{} // closed when the resolver has cleaned up after the last request
+	waiting  atomic.Int32  // counts the calls in awaitRequestsResolved
 
 	// The client's mutex guards the fields below.
 
@@ -57,13 +58,14 @@ type unresolvedSet struct {
 	failedOnMaster *topology.Node      // the master on which the resolver's last try failed
 	tryFailed      chan struct{}       // closed and replaced each time that a try of the resolver fails
 
-	// returnTo is the ticket of a failed Resume. The resolver gives the lock back to this ticket
-	// instead of releasing it. It is nil in all other cases.
+	// returnLockToTicket is set only after a failed Resume, and is that call's ticket. The resolver
+	// gives the lock back to this ticket instead of releasing the lock.
 	returnTo *ticket.Ticket
 }
 
-// markInDoubtLocked adds u to the owner's unresolved requests. If u is the first of them, it hands
-// the owner to the resolver. err, if not nil, is the cause that waiting calls will report.
+// addUnresolvedRequestLocked has the resolver clean up after the failed request u in the
+// background. err, if not nil, is the cause that calls report when they stop waiting for that
+// clean-up.
 func (e *Engine) markInDoubtLocked(o *ownerState, u unresolvedRequest, err error) {
 	u.until = o.expiresOnServerLocked(u.fairEntryTTL).Add(e.cfg.Timeout)
 	set := o.unresolved.Load()
@@ -81,23 +83,23 @@ func (e *Engine) markInDoubtLocked(o *ownerState, u unresolvedRequest, err error
 	}
 }
 
-// releaseLaterLocked makes the resolver lower the owner's hold count in Redis to the number of live
-// holds in this client. If the owner has no holds, that releases the lock.
+// releaseInBackgroundLocked makes the resolver lower the owner's hold count in Redis to the number
+// of live holds in this client. If the owner has no holds, that releases the lock.
 func (e *Engine) releaseLaterLocked(o *ownerState, l *Lock, err error) {
 	e.markInDoubtLocked(o, unresolvedRequest{lock: l}, err)
 }
 
-// awaitsReplyLocked reports whether awaitLateReply is still waiting for the reply to any request in
-// the set.
+// awaitsLateReplyLocked reports whether the reply to a cancelled call's request may still arrive.
 func (set *unresolvedSet) awaitsReplyLocked() bool {
 	return slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.awaitsLateReply })
 }
 
-// inDoubt reports whether the owner has unresolved requests. It does not need the client's mutex.
+// hasUnresolvedRequests reports whether the resolver must still clean up after a failed request of
+// the owner. It does not need the client's mutex.
 func (o *ownerState) inDoubt() bool { return o.unresolved.Load() != nil }
 
-// returnToLocked returns the ticket to which the resolver must give the lock back after a failed
-// Resume, or nil if there is no such ticket.
+// ticketToReturnLockToLocked returns the ticket to which the resolver must give the lock back after
+// a failed Resume, or nil if there is no such ticket.
 func (o *ownerState) returnToLocked() *ticket.Ticket {
 	if set := o.unresolved.Load(); set != nil {
 		return set.returnTo
@@ -106,8 +108,8 @@ func (o *ownerState) returnToLocked() *ticket.Ticket {
 }
 
 // lostRequestMayRunLocked reports whether a request with a lost reply can still run and change the
-// owner's lock in Redis. While it can, the reply to a renewal proves nothing. A release that the
-// resolver has yet to send does not count: it will run after any renewal that is answered already.
+// owner's lock in Redis. The reply to a renewal then proves nothing. A release that the resolver
+// has yet to send does not count, because it will run after every renewal that has got its reply.
 func (o *ownerState) lostRequestMayRunLocked() bool {
 	set := o.unresolved.Load()
 	return set != nil && slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.request != 0 || u.awaitsLateReply })
@@ -118,15 +120,15 @@ func (o *ownerState) lostRequestMayRunLocked() bool {
 //
 // A reply saves work: the request has run, so the resolver need not keep it from running later. On
 // a dead connection no reply arrives, and the resolver queries the server on another connection.
-func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.UnansweredError) {
+func (e *Engine) awaitLateReply(o *ownerState, requestNumber uint64, unanswered *conn.UnansweredError) {
 	ctx, cancel := context.WithTimeout(e.session.Life, e.cfg.Timeout)
 	defer cancel()
-	replied := late.Answered(ctx.Done())
+	replied := unanswered.Answered(ctx.Done())
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	list := o.unresolved.Load().list
 	for i := range list {
-		if u := &list[i]; u.request == request && u.awaitsLateReply {
+		if u := &list[i]; u.request == requestNumber && u.awaitsLateReply {
 			u.awaitsLateReply = false
 			if replied {
 				u.request = 0
@@ -137,10 +139,10 @@ func (e *Engine) awaitLateReply(o *ownerState, request uint64, late *conn.Unansw
 	e.resolver.addLocked(o)
 }
 
-// awaitResolved waits until the resolver has cleaned up after all of the owner's requests whose
-// outcome is unknown. If ctx is done first, it returns the error that is holding up the resolver.
-// The resolver sends requests for the owner, so the caller must not block those by holding the
-// owner's request lock.
+// awaitRequestsResolved waits until the resolver has cleaned up after all of the owner's requests
+// whose outcome is unknown. If ctx is done first, it returns the error that is holding up the
+// resolver. The caller must not hold the owner's request lock, because the resolver needs that
+// lock.
 func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	set := o.unresolved.Load()
 	if set == nil {
@@ -159,10 +161,10 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 	}
 }
 
-// awaitOneTry waits until the owner's unresolved requests are resolved. Unlike awaitResolved, it
-// also returns an error as soon as one try of the resolver fails, so that the caller can apply its
-// own retry policy. A failure on a node that is no longer the lock's master is ignored, because the
-// resolver will try the new master.
+// awaitOneResolverTry waits until the owner's unresolved requests are resolved. Unlike
+// awaitRequestsResolved, it also returns an error as soon as one try of the resolver fails, so that
+// the caller can apply its own retry policy. A failure on a node that is no longer the lock's
+// master is ignored, because the resolver will try the new master.
 func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
 	set := o.unresolved.Load()
 	if set == nil {
@@ -190,8 +192,8 @@ func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
 	}
 }
 
-// whyInDoubt returns the error for a call that stops waiting for the resolver. It returns nil if
-// all requests in the set have been resolved meanwhile.
+// errIfStillUnresolved returns the error for a call that stops waiting for the clean-up of failed
+// requests. It returns nil if all requests in the set have been resolved meanwhile.
 func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -204,12 +206,12 @@ func (e *Engine) whyInDoubt(set *unresolvedSet) error {
 	return reqerr.FailedRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
 }
 
-// removeResolvedLocked removes the owner's n oldest unresolved requests. If none is left, the owner
-// is no longer in doubt, and the calls that wait for the resolver are woken. The caller must have
-// the owner's request lock.
-func (e *Engine) removeResolvedLocked(o *ownerState, n int) {
+// removeResolvedRequestsLocked removes the owner's n oldest unresolved requests. If no request is
+// left, it wakes the calls that wait for the resolver. The caller must have the owner's request
+// lock.
+func (e *Engine) removeResolvedLocked(o *ownerState, count int) {
 	set := o.unresolved.Load()
-	set.list = set.list[n:]
+	set.list = set.list[count:]
 	if len(set.list) > 0 {
 		return
 	}

@@ -19,25 +19,26 @@ import (
 // So the requests of later holders, who have the same name in Redis, can overtake the read:
 //
 //   - A release, a hand-off script or a Detach removes the owner for a good reason. If that request
-//     does not find the owner either, it counts a loss in ownerState.losses.
+//     does not find the owner either, it counts a loss in ownerState.lossCountByMode.
 //   - A new grant brings a missing owner back. The hold before it has then been released, or was
-//     found lost, which loseSomeLocked also counts.
+//     found lost, which markHoldsLostLocked also counts.
 
-// beginVerifyingLocked records that the call has handed the lock off locally.
+// recordLocalHandOffLocked records that Unlock has given the lock to a waiter without a request.
 func (u *unlockCall) beginVerifyingLocked() {
 	u.advance(stateHandedOffLocally)
 	u.firstHoldRequests = u.ownerState.firstHoldRequests
 	u.ownerState.verifyingUnlocks++
 }
 
-// verifyHandOff returns the outcome of an Unlock that has handed the lock off locally. If Redis has
-// lost the lock, it also ends the hold of the current holder.
+// verifyLocalHandOffInRedis asks Redis whether it still has the lock, after Unlock has given the
+// lock to a waiter without a request. It returns the outcome of Unlock. If Redis has lost the lock,
+// it also ends the new holder's hold.
 func (u *unlockCall) verifyHandOff() unlockResult {
 	e, l := u.hold.lock.Engine, u.hold.lock
 	field := l.Field(u.ownerState.owner())
 	read := luacall.InspectFields(l.Kind.Inspect(l.Key), field)
 	var state luacall.State
-	// Ignore the context from Retry, because u.requests already has a grace period.
+	// Ignore Retry's context: u.requestCtx already outlives a cancellation by a grace period.
 	err := e.session.Retry(&u.requests, reqerr.Retryable, func(context.Context) (err error) {
 		state, _, err = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Release, read)
 		return err
@@ -60,11 +61,11 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 	}
 }
 
-// loseUnlessReleasedRelocking marks the owner's holds as lost, with why as the cause, after
-// verifyHandOff has not found the owner in Redis. It does nothing if a later holder has released
-// the lock. It first waits for the outcome of the owner's requests, and returns an error if that
-// outcome does not arrive in time.
-func (u *unlockCall) loseUnlessReleasedRelocking(why error) error {
+// markLostUnlessReleasedRelocking marks the owner's holds as lost, after Redis has not shown the
+// owner following a hand-off without a request. A later holder may simply have released the lock,
+// and then the function does nothing. To know that, it first waits for the outcome of the owner's
+// requests. It returns an error if that outcome does not arrive in time.
+func (u *unlockCall) loseUnlessReleasedRelocking(cause error) error {
 	o := u.ownerState
 	if err := o.takeRequestLockRelocking(&u.requests); err != nil {
 		return err
@@ -73,9 +74,9 @@ func (u *unlockCall) loseUnlessReleasedRelocking(why error) error {
 	if o.firstHoldRequests != u.firstHoldRequests || o.ledger.MayHaveCount(lease.Exclusive, 0) {
 		return nil
 	}
-	if !u.sawLossLocked() { // count it once, or 256 calls would bring the counter back to its start
+	if !u.sawLossLocked() { // count the loss once, or 256 calls would overflow the 8-bit counter
 		o.losses[lease.Exclusive]++
 	}
-	o.lock.Engine.loseLocked(o, why)
+	o.lock.Engine.loseLocked(o, cause)
 	return nil
 }

@@ -13,7 +13,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestHandOffOfALostLockFailsBothHoldersWithinARoundTrip"},
 	{rule{
 		"hand-off: a missing owner ends the next hold", verifyFile,
-		"o.lock.Engine.loseLocked(o, why)", "if !OUT {\no.lock.Engine.loseLocked(o, why)\n}",
+		"o.lock.Engine.loseLocked(o, cause)", "if !OUT {\no.lock.Engine.loseLocked(o, cause)\n}",
 	}, "test/faults", "TestHandOffOfALostLockFailsBothHoldersWithinARoundTrip"},
 	{rule{
 		"hand-off: a later release explains a missing owner", verifyFile,
@@ -30,7 +30,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestReleaseThatOvertakesTheReadHidesNoLoss"},
 	{rule{
 		"hand-off: a late read does not end the owner's next hold", verifyFile,
-		"o.firstHoldRequests != u.firstHoldRequests", "!OUT && o.firstHoldRequests != u.firstHoldRequests",
+		"if o.firstHoldRequests !=", "if !OUT && o.firstHoldRequests !=",
 	}, "test/faults", "TestLateReadDoesNotEndTheOwnersNextHold"},
 	{rule{
 		"hand-off: the owner's next hold hides no loss", "internal/engine/loss.go",

@@ -70,11 +70,11 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a lock is a witness only since its move", "internal/engine/record.go",
-		"if moved {", "if !OUT && moved {",
+		"if masterChanged {", "if !OUT && masterChanged {",
 	},
 	{
 		"flush: a permit is a witness only since its move", "semaphore/hold.go",
-		"if moved {", "if !OUT && moved {",
+		"if masterChanged {", "if !OUT && masterChanged {",
 	},
 	{
 		"flush: a test covers only the flushes before its start", "internal/session/flush_watch.go",

@@ -10,7 +10,7 @@ var replyRules = []rule{
 	},
 	{
 		"replies: the owner's loss overtakes a grant", "internal/engine/reply_order.go",
-		"overtaken := o.lastReply > request", "overtaken := !OUT && o.lastReply > request",
+		"overtaken := o.lastReply > requestNumber", "overtaken := !OUT && o.lastReply > requestNumber",
 	},
 	{
 		"replies: the rival that overtakes is verified", "internal/engine/reply_order.go",
@@ -22,7 +22,7 @@ var replyRules = []rule{
 	},
 	{
 		"replies: a local hand-off is as old as its grant", "internal/engine/unlock_handoff.go",
-		"to.deliverLocked(hold, o.lastReply, now)", "to.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requestCounter.Load()}[OUT], now)",
+		"waiter.deliverLocked(hold, o.lastReply, now)", "waiter.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requestCounter.Load()}[OUT], now)",
 	},
 	{
 		"replies: an overtaken Resume tries again", "internal/engine/ticket_resume.go",
