@@ -15,11 +15,11 @@ import (
 // ticket methods, and the options also apply to Resume. If an option is invalid, every acquisition
 // returns an error.
 func With(l Locker, opts ...AcquireOption) Locker {
-	defaults, err := acquire.Parse(opts, acquire.NoLimit)
-	with := ref.New[withDefaults](ref.Wrapped{Locker: l, Defaults: defaults})
+	defaults, err := acquire.ParseOptions(opts, acquire.NoWaitLimit)
+	with := ref.NewPublic[withDefaults](ref.LockerWithDefaults{Locker: l, Defaults: defaults})
 	with.Locker, with.defaults = l, func(o *acquireOptions) {
 		if err != nil {
-			o.Refuse(err)
+			o.AddError(err)
 		}
 		o.Defaults = append(o.Defaults, defaults)
 	}
@@ -27,7 +27,7 @@ func With(l Locker, opts ...AcquireOption) Locker {
 }
 
 type withDefaults struct {
-	ref.To[ref.Wrapped]
+	ref.To[ref.LockerWithDefaults]
 	Locker
 	defaults AcquireOption
 }

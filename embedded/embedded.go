@@ -67,7 +67,7 @@ func OpenWith(ctx context.Context, cfg config.Config, opts ...redlatch.Option) (
 	if err != nil {
 		return nil, err
 	}
-	ref.SessionOf(client).Wall = monotonicClock{}.Now
+	ref.SessionOf(client).WallClockNow = monotonicClock{}.Now
 	return client, nil
 }
 

@@ -31,7 +31,7 @@ type Key struct {
 // key's locks returns redlatch.ErrBadName with the reason.
 func Of[V codec.Value](client *redlatch.Client, collection string, c codec.Codec, key V) Key {
 	k := Key{client: client, collection: collection}
-	e := ref.Get(client)
+	e := ref.InternalOf(client)
 	if e == nil {
 		return k // a lock without a client says so itself
 	}
@@ -52,14 +52,14 @@ func Of[V codec.Value](client *redlatch.Client, collection string, c codec.Codec
 // Lock returns the key's plain lock, like Redisson's getLock(key). It does not acquire the lock.
 func (k Key) Lock(opts ...rlock.Option) *rlock.Lock {
 	l := rlock.New(k.client, k.name("lock"), opts...)
-	ref.LockOf(l).Invalidate(k.invalid)
+	ref.EngineLockOf(l).Invalidate(k.invalid)
 	return l
 }
 
 // FairLock returns the key's fair lock, like Redisson's getFairLock(key).
 func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 	l := fairlock.New(k.client, k.name("fairlock"), opts...)
-	ref.LockOf(l).Invalidate(k.invalid)
+	ref.EngineLockOf(l).Invalidate(k.invalid)
 	return l
 }
 
@@ -67,15 +67,15 @@ func (k Key) FairLock(opts ...fairlock.Option) *fairlock.Lock {
 // the options of [rwlock.New].
 func (k Key) ReadWriteLock(opts ...func(*rwlock.Lock)) *rwlock.Lock {
 	l := rwlock.New(k.client, k.name("rw_lock"), opts...)
-	ref.LockOf(l.Read()).Invalidate(k.invalid)
-	ref.LockOf(l.Write()).Invalidate(k.invalid)
+	ref.EngineLockOf(l.Read()).Invalidate(k.invalid)
+	ref.EngineLockOf(l.Write()).Invalidate(k.invalid)
 	return l
 }
 
 // Semaphore returns the key's semaphore, like Redisson's getSemaphore(key).
 func (k Key) Semaphore() *semaphore.Semaphore {
 	s := semaphore.New(k.client, k.name("semaphore"))
-	ref.Get(s).Invalidate(k.invalid)
+	ref.InternalOf(s).Invalidate(k.invalid)
 	return s
 }
 
@@ -83,7 +83,7 @@ func (k Key) Semaphore() *semaphore.Semaphore {
 // getPermitExpirableSemaphore(key).
 func (k Key) ExpirableSemaphore(opts ...semaphore.Option) *semaphore.Expirable {
 	s := semaphore.NewExpirable(k.client, k.name("permitexpirablesemaphore"), opts...)
-	ref.Get(s).Invalidate(k.invalid)
+	ref.InternalOf(s).Invalidate(k.invalid)
 	return s
 }
 
@@ -91,7 +91,7 @@ func (k Key) ExpirableSemaphore(opts ...semaphore.Option) *semaphore.Expirable {
 // the latch does not work on a cluster: see [countdown.New].
 func (k Key) CountDownLatch() *countdown.Latch {
 	l := countdown.New(k.client, k.name("countdownlatch"))
-	ref.Get(l).Invalidate(k.invalid)
+	ref.InternalOf(l).Invalidate(k.invalid)
 	return l
 }
 

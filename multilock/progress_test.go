@@ -138,7 +138,7 @@ type noting struct {
 }
 
 func (l noting) TryLock(ctx context.Context, opts ...redlatch.AcquireOption) (*redlatch.Hold, error) {
-	params, err := acquire.Parse(opts, 0)
+	params, err := acquire.ParseOptions(opts, 0)
 	if err != nil {
 		return nil, err
 	}

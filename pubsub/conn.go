@@ -55,10 +55,10 @@ func dial(ctx context.Context, l *link) (*conn, error) {
 // refusal is the server's reply, err is a failure of the connection.
 func (c *conn) ping(ctx context.Context, subscribed string) (refusal, err error) {
 	err = c.client.Do(ctx, c.client.B().Ping().Build()).Error()
-	if reply.Of(err).Kind == reply.Forbidden {
+	if reply.FromError(err).Kind == reply.Forbidden {
 		err = c.client.Do(ctx, c.subscribe(subscribed)).Error()
 	}
-	if err == nil || reply.Of(err).IsReply() {
+	if err == nil || reply.FromError(err).IsReply() {
 		return err, nil
 	}
 	return nil, because(ctx, err)

@@ -313,7 +313,7 @@ func (l *link) unsubscribeBatch(c *conn) error {
 // connection: a node without slots refuses it for good. A command that is not allowed would be
 // refused on the next connection, too, and the server itself drops the channels of a moved slot.
 func needsNewConnection(refusal error) bool {
-	r := reply.Of(refusal)
+	r := reply.FromError(refusal)
 	return r.IsReply() && !r.CommandRefused() && r.Kind != reply.Moved
 }
 
@@ -345,7 +345,7 @@ func (l *link) send(c *conn, batch []*channel, timeout time.Duration, command fu
 // levelOf returns the level at which the log gets a refusal. An ACL refuses each waiter's channel,
 // so such a refusal is a warning only once within forbiddenEvery.
 func (l *link) levelOf(refusal error) slog.Level {
-	switch kind := reply.Of(refusal).Kind; {
+	switch kind := reply.FromError(refusal).Kind; {
 	case kind == reply.Moved: // the waiter joins again where the slot is now
 		return slog.LevelDebug
 	case kind != reply.Forbidden:

@@ -64,7 +64,7 @@ func TestPermitsAreRenewedAfterAPauseHasEndedAnEarlierHold(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, _ := expirable(r, 2)
 		earlier := r.Take(own)
-		ref.SessionOf(r.Client).Clock.SetSuspended(time.Minute)
+		ref.SessionOf(r.Client).Clock.SetTotalSuspendedTime(time.Minute)
 		r.IsLost(earlier, redlatch.ErrLost)
 		later := r.Take(own)
 		time.Sleep(2 * config.DefaultLockWatchdogTimeout)
@@ -99,7 +99,7 @@ func TestLeaseBeginsByTheLaterClockAndEndsByTheEarlierOne(t *testing.T) {
 	virtual(t, func(r *fixture.Fixture) {
 		own, other := expirable(r, 1)
 		for skew, ends := range map[time.Duration]time.Duration{time.Hour: time.Hour + time.Minute, -time.Hour: time.Minute} {
-			ref.SessionOf(r.Client).Wall = func() time.Time { return time.Now().Add(skew) }
+			ref.SessionOf(r.Client).WallClockNow = func() time.Time { return time.Now().Add(skew) }
 			hold := r.Take(own, redlatch.WithLease(time.Minute))
 			about(r, ends, must(other.RemainingLease(r.Context(), semaphore.IDs(hold)[0]))(r))
 			r.Release(hold)
@@ -109,7 +109,7 @@ func TestLeaseBeginsByTheLaterClockAndEndsByTheEarlierOne(t *testing.T) {
 		}
 		r.Take(other, redlatch.WithLease(ms*100))
 		time.Sleep(time.Second)
-		ref.SessionOf(r.Client).Wall = func() time.Time { return time.Now().Add(-time.Hour) }
+		ref.SessionOf(r.Client).WallClockNow = func() time.Time { return time.Now().Add(-time.Hour) }
 		r.IsHeld(own) // a JVM with that clock would still work under it
 	})
 }

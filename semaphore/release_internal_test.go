@@ -17,7 +17,7 @@ func TestRepetitionsOfAReleaseShareNoState(t *testing.T) {
 	fixture.Virtual(t, func(t *testing.T) {
 		server := redistest.Start(t)
 		permits := NewExpirable(fixture.Open(t, server.URL()), "exports", Total(1))
-		r := ref.Get(fixture.Take(t, permits)).(*hold).newRelease(0)
+		r := ref.InternalOf(fixture.Take(t, permits)).(*hold).newRelease(0)
 		r.ticketUnspent = true
 		for _, retry := range []*counter.BackgroundRetry{r.retryInBackground(), r.retryInBackground()} {
 			require.NoError(t, retry.Await(t.Context()))

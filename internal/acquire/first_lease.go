@@ -2,16 +2,16 @@ package acquire
 
 import "context"
 
-type firstLeaseKey struct{}
+type initialExtendKey struct{}
 
 // MarkInitialExtend marks ctx as the context of a multi-lock's own Extend. A multi-lock takes its
 // members with provisional leases, and then calls Extend to set the requested lease. Unlike a
 // user's Extend, that call neither postpones a MaxHold nor wakes the waiters. The mark travels in
 // the context, because a member can be a multi-lock or a user's Locker.
-func AsFirstLease(ctx context.Context) context.Context {
-	return context.WithValue(ctx, firstLeaseKey{}, true)
+func MarkInitialExtend(ctx context.Context) context.Context {
+	return context.WithValue(ctx, initialExtendKey{}, true)
 }
 
 // IsInitialExtend reports whether ctx belongs to the Extend with which a multi-lock sets the first
 // lease of its members.
-func IsFirstLease(ctx context.Context) bool { return ctx.Value(firstLeaseKey{}) != nil }
+func IsInitialExtend(ctx context.Context) bool { return ctx.Value(initialExtendKey{}) != nil }

@@ -12,20 +12,20 @@ import (
 
 // Clock measures the time since New, including suspensions. It is safe for concurrent use.
 type Clock struct {
-	began          time.Time
-	running        func() time.Duration // a clock of the system that also runs while the machine is suspended
-	runningAtStart time.Duration        // the reading of readSystemClock when the Clock was created
+	createdAt          time.Time
+	readSystemClock    func() time.Duration // a clock of the system that also runs while the machine is suspended
+	systemClockAtStart time.Duration        // the reading of readSystemClock when the Clock was created
 
-	wallOffset atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
-	suspended  atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
+	wallClockOffset     atomic.Int64 // the wall clock minus Go's monotonic clock at the last check, in nanoseconds
+	totalSuspendedNanos atomic.Int64 // the total time of all suspensions, in nanoseconds; it never decreases
 }
 
 // New returns a clock that begins now.
 func New() *Clock { return newClock(running) }
 
 func newClock(running func() time.Duration) *Clock {
-	c := &Clock{running: running, runningAtStart: running(), began: time.Now()}
-	c.wallOffset.Store(c.began.UnixNano())
+	c := &Clock{readSystemClock: running, systemClockAtStart: running(), createdAt: time.Now()}
+	c.wallClockOffset.Store(c.createdAt.UnixNano())
 	return c
 }
 
@@ -34,13 +34,13 @@ func newClock(running func() time.Duration) *Clock {
 // Go's monotonic clock, as happens when the machine wakes up.
 func (c *Clock) Now() Instant {
 	now := time.Now()
-	awake := now.Sub(c.began)
+	awake := now.Sub(c.createdAt)
 	ahead := now.UnixNano() - int64(awake)
-	if jump := time.Duration(ahead - c.wallOffset.Load()); jump.Abs() > jumpTolerance {
+	if jump := time.Duration(ahead - c.wallClockOffset.Load()); jump.Abs() > jumpTolerance {
 		c.measureSuspension()
-		c.wallOffset.Store(ahead) // store last, so that concurrent calls measure the suspension too
+		c.wallClockOffset.Store(ahead) // store last, so that concurrent calls measure the suspension too
 	}
-	return Instant(awake) + Instant(c.suspended.Load())
+	return Instant(awake) + Instant(c.totalSuspendedNanos.Load())
 }
 
 // jumpTolerance is the largest difference between two clocks that does not count as a suspension.
@@ -53,10 +53,10 @@ const jumpTolerance = time.Millisecond
 // would be too large, and would hide a later suspension.
 func (c *Clock) measureSuspension() {
 	for {
-		awake := time.Since(c.began)
-		total := c.running() - c.runningAtStart - awake
-		if time.Since(c.began)-awake < jumpTolerance {
-			c.SetSuspended(total)
+		awake := time.Since(c.createdAt)
+		total := c.readSystemClock() - c.systemClockAtStart - awake
+		if time.Since(c.createdAt)-awake < jumpTolerance {
+			c.SetTotalSuspendedTime(total)
 			return
 		}
 	}
@@ -64,10 +64,10 @@ func (c *Clock) measureSuspension() {
 
 // SetTotalSuspendedTime records the total time for which the machine was suspended since New. The
 // clock never goes back, so a shorter time than before changes nothing.
-func (c *Clock) SetSuspended(total time.Duration) {
+func (c *Clock) SetTotalSuspendedTime(total time.Duration) {
 	for {
-		known := c.suspended.Load()
-		if int64(total) <= known+int64(jumpTolerance) || c.suspended.CompareAndSwap(known, int64(total)) {
+		known := c.totalSuspendedNanos.Load()
+		if int64(total) <= known+int64(jumpTolerance) || c.totalSuspendedNanos.CompareAndSwap(known, int64(total)) {
 			return
 		}
 	}

@@ -16,7 +16,7 @@ func TestSuspendedMachineHasMissedNoTime(t *testing.T) {
 	require.Less(t, c.Now().Sub(0), time.Hour)
 
 	slept = time.Hour
-	c.wallOffset.Add(-int64(slept))
+	c.wallClockOffset.Add(-int64(slept))
 	require.GreaterOrEqual(t, c.Now().Sub(0), time.Hour)
 	require.Less(t, c.Now().Sub(0), 2*time.Hour)
 }
@@ -26,7 +26,7 @@ func TestWallClockThatIsSetChangesNothing(t *testing.T) {
 	t.Parallel()
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		c := New()
-		c.wallOffset.Add(-int64(jump))
+		c.wallClockOffset.Add(-int64(jump))
 		require.Less(t, c.Now().Sub(0), time.Minute)
 		require.GreaterOrEqual(t, c.Now().Sub(0), time.Duration(0))
 	}
@@ -46,7 +46,7 @@ func TestSuspensionCountsForAllAtOnce(t *testing.T) {
 		return time.Since(began) + slept
 	})
 	slept = time.Hour
-	c.wallOffset.Add(-int64(slept))
+	c.wallClockOffset.Add(-int64(slept))
 	require.GreaterOrEqual(t, c.Now().Sub(0), slept)
 	require.GreaterOrEqual(t, meanwhile, slept)
 }
@@ -65,19 +65,19 @@ func TestPauseWhileTheClocksAreReadIsNoSuspension(t *testing.T) {
 		return time.Since(began) + slept
 	})
 	stopped = true
-	c.wallOffset.Add(-int64(time.Hour)) // somebody sets the wall clock
+	c.wallClockOffset.Add(-int64(time.Hour)) // somebody sets the wall clock
 	c.Now()
 	before := c.Now()
 	slept = pause
-	c.wallOffset.Add(-int64(slept))
+	c.wallClockOffset.Add(-int64(slept))
 	require.GreaterOrEqual(t, c.Now().Sub(before), slept)
 }
 
 func TestClockNeverGoesBack(t *testing.T) {
 	t.Parallel()
 	c := New()
-	c.SetSuspended(time.Hour)
-	c.SetSuspended(time.Minute)
+	c.SetTotalSuspendedTime(time.Hour)
+	c.SetTotalSuspendedTime(time.Minute)
 	require.GreaterOrEqual(t, c.Now().Sub(0), time.Hour)
 }
 

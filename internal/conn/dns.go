@@ -10,30 +10,30 @@ import (
 
 // dnsLookupOverride resolves host names in tests; see ReplaceDNS. If it is nil, the real DNS is
 // used.
-var testLookUp func(host string) []netip.Addr
+var dnsLookupOverride func(host string) []netip.Addr
 
 // ReplaceDNS makes all clients in this process resolve host names with lookUp. Tests call it before
 // they open a client. They can't use Config.Dialer for this, because a client with a Dialer does
 // not track the IP addresses of a host name.
-func ReplaceDNS(lookUp func(host string) []netip.Addr) { testLookUp = lookUp }
+func ReplaceDNS(lookUp func(host string) []netip.Addr) { dnsLookupOverride = lookUp }
 
 // inMemoryServers maps the address of each redlatchtest server to its dial function.
-var inMemory sync.Map // the values are func(context.Context) (net.Conn, error)
+var inMemoryServers sync.Map // the values are func(context.Context) (net.Conn, error)
 
-// RegisterInMemoryServer makes all clients in this process call connect instead of dialling
+// ConnectTo makes all clients in this process call connect instead of dialling
 // address, until forget is called. Config.Dialer is not enough for this, because the URL of a
 // redlatchtest.Server must work with any configuration.
 func ConnectTo(address string, connect func(context.Context) (net.Conn, error)) (forget func()) {
-	inMemory.Store(address, connect)
-	return func() { inMemory.Delete(address) }
+	inMemoryServers.Store(address, connect)
+	return func() { inMemoryServers.Delete(address) }
 }
 
 // LookUpHost returns the IP addresses of a host name.
-func LookUp(ctx context.Context, host string) ([]netip.Addr, error) {
-	if testLookUp != nil {
-		return testLookUp(host), nil
+func LookUpHost(ctx context.Context, host string) ([]netip.Addr, error) {
+	if dnsLookupOverride != nil {
+		return dnsLookupOverride(host), nil
 	}
-	return net.DefaultResolver.LookupNetIP(traceLookups(ctx, ctx), "ip", host)
+	return net.DefaultResolver.LookupNetIP(traceDNSLookups(ctx, ctx), "ip", host)
 }
 
 // IsIP reports whether host is an IP address rather than a name.
@@ -42,15 +42,15 @@ func IsIP(host string) bool {
 	return err == nil
 }
 
-// DialWithTestOverrides dials with d, unless a test has called RegisterInMemoryServer or
+// DialNet dials with d, unless a test has called ConnectTo or
 // ReplaceDNS.
 func DialNet(ctx context.Context, d *net.Dialer, family, address string) (net.Conn, error) {
-	if connect, ok := inMemory.Load(address); ok {
+	if connect, ok := inMemoryServers.Load(address); ok {
 		return connect.(func(context.Context) (net.Conn, error))(ctx)
 	}
 	host, port, err := net.SplitHostPort(address)
-	if testLookUp != nil && err == nil && !IsIP(host) {
-		found := testLookUp(host)
+	if dnsLookupOverride != nil && err == nil && !IsIP(host) {
+		found := dnsLookupOverride(host)
 		if len(found) == 0 {
 			return nil, fmt.Errorf("no such host: %s", host)
 		}

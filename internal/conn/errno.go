@@ -19,7 +19,7 @@ func DialRefused(err error) bool {
 }
 
 // isConnectionReset reports whether err says that the peer has reset an established connection.
-func wasReset(err error) bool {
+func isConnectionReset(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.Is(err, resetOnWindows) || errors.Is(err, abortedOnWindows)
 }

@@ -16,7 +16,7 @@ func TestACertificateForOtherHostsSaysForWhich(t *testing.T) {
 		"is for other names (a.internal, b.internal); check the address": {DNSNames: []string{"a.internal", "b.internal"}},
 		`its common name ("redis.internal"); issue one with the host`:    {Subject: pkix.Name{CommonName: host}},
 	} {
-		err := Explain(&NotSentError{Address: host + ":6379", Err: x509.HostnameError{Certificate: &certificate, Host: host}})
+		err := AddConnectAdvice(&NotSentError{Address: host + ":6379", Err: x509.HostnameError{Certificate: &certificate, Host: host}})
 		require.ErrorContains(t, err, advice)
 	}
 }
@@ -24,15 +24,15 @@ func TestACertificateForOtherHostsSaysForWhich(t *testing.T) {
 func TestAnInvalidCertificateLeadsItsError(t *testing.T) {
 	t.Parallel()
 	cause := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.IncompatibleUsage}}
-	require.EqualError(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: the server's certificate is invalid: "+cause.Error())
+	require.EqualError(t, AddConnectAdvice(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: the server's certificate is invalid: "+cause.Error())
 }
 
 func TestOnlyAnAnswerIsCalledAnAnswer(t *testing.T) {
 	t.Parallel()
 	for cause, explanation := range map[error]string{
-		ErrSilent: "no answer in time; check", ErrNoAnswer: "no answer in time; check", ErrRetired: "the server has left",
-		ErrBroken: "the connection was closed without an answer", errInvalidRESP: "the response is not from a Redis server",
+		ErrServerSilent: "no answer in time; check", ErrNoAnswer: "no answer in time; check", ErrServerRemoved: "the server has left",
+		ErrBrokenBeforeSend: "the connection was closed without an answer", errInvalidRESP: "the response is not from a Redis server",
 	} {
-		require.ErrorContains(t, Explain(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: "+explanation)
+		require.ErrorContains(t, AddConnectAdvice(&NotSentError{Address: "h:1", Err: cause}), "connect to h:1: "+explanation)
 	}
 }

@@ -14,21 +14,21 @@ import (
 func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	timeout, broke := (*health).noteTimeout, func(h *health) { h.noteOtherConnBroke(time.Now()) }
+	timeout, broke := (*connHealth).noteTimeout, func(h *connHealth) { h.noteOtherConnBroke(time.Now()) }
 	for name, c := range map[string]struct {
-		events []func(*health)
+		events []func(*connHealth)
 		left   time.Duration
 		proven bool
 	}{
 		"Healthy":        {nil, 900 * ms, true},
-		"RepliedSince":   {[]func(*health){func(h *health) { h.noteOtherConnBroke(time.Now().Add(-time.Second)) }}, 900 * ms, true},
-		"Suspect":        {[]func(*health){broke}, 900 * ms, false},
-		"Stalled":        {[]func(*health){timeout, timeout}, 700 * ms, true},
-		"StalledSuspect": {[]func(*health){timeout, broke}, 700 * ms, false},
-		"Silent":         {[]func(*health){broke, timeout, broke}, 0, false},
+		"RepliedSince":   {[]func(*connHealth){func(h *connHealth) { h.noteOtherConnBroke(time.Now().Add(-time.Second)) }}, 900 * ms, true},
+		"Suspect":        {[]func(*connHealth){broke}, 900 * ms, false},
+		"Stalled":        {[]func(*connHealth){timeout, timeout}, 700 * ms, true},
+		"StalledSuspect": {[]func(*connHealth){timeout, broke}, 700 * ms, false},
+		"Silent":         {[]func(*connHealth){broke, timeout, broke}, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var h health
+			var h connHealth
 			h.noteReply()
 			time.Sleep(200 * ms)
 			h.noteSent(true)
@@ -36,7 +36,7 @@ func TestEventsShortenTheAllowedSilenceUntilTheNextReply(t *testing.T) {
 			for _, event := range c.events {
 				event(&h)
 			}
-			require.Equal(t, c.left, h.untilSilent(time.Second), name)
+			require.Equal(t, c.left, h.remainingAllowedSilence(time.Second), name)
 			require.Equal(t, c.proven, h.repliedWithin(time.Second), name)
 			h.noteReply()
 			h.noteTimeout()
@@ -61,7 +61,7 @@ func TestOnlyASlowRouteLengthensTheAllowedSilence(t *testing.T) {
 		"BehindOthers":   {[]time.Duration{2 * sec, 2 * sec}, true, sec},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := health{maxSlowSilence: 3 * sec}
+			h := connHealth{maxSilenceOnSlowNetwork: 3 * sec}
 			for _, took := range c.replies {
 				h.noteSent(!c.queued)
 				time.Sleep(took)
@@ -70,7 +70,7 @@ func TestOnlyASlowRouteLengthensTheAllowedSilence(t *testing.T) {
 				h.noteReply() // as of a WAIT in the same pipeline
 			}
 			h.noteSent(true)
-			require.Equal(t, c.allowed, h.untilSilent(sec), name)
+			require.Equal(t, c.allowed, h.remainingAllowedSilence(sec), name)
 		})
 	}
 }
@@ -78,6 +78,6 @@ func TestOnlyASlowRouteLengthensTheAllowedSilence(t *testing.T) {
 func TestSlowRouteExcusesAtMostTimeoutAndAThirdOfTheLease(t *testing.T) {
 	t.Parallel()
 	for lease, want := range map[time.Duration]time.Duration{30 * time.Second: 3 * time.Second, 3 * time.Second: time.Second} {
-		require.Equal(t, want, maxSlowSilence(config.Config{Timeout: 3 * time.Second, LockWatchdogTimeout: lease}))
+		require.Equal(t, want, maxSilenceOnSlowNetwork(config.Config{Timeout: 3 * time.Second, LockWatchdogTimeout: lease}))
 	}
 }

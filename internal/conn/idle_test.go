@@ -17,7 +17,7 @@ func afterAFreeze(t *testing.T, server *redistest.Server) (*Server, *Conn) {
 	conn, err := n.Conn(t.Context())
 	require.NoError(t, err)
 	require.False(t, conn.mayBeBroken())
-	conn.wire.maxReplyGap = -time.Hour // the pings go on here
+	conn.socket.maxReplyGap = -time.Hour // the pings go on here
 	return n, conn
 }
 

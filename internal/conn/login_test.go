@@ -37,12 +37,12 @@ func TestLogin_AsksARefusingSubscriberOnceForEachToken(t *testing.T) {
 			return config.Credentials{Password: "token", Expires: time.Now().Add(80 * time.Second)}, nil
 		}}
 		o := rueidis.ClientOption{InitAddress: []string{"locks:6379"}}
-		l := newLogin(t.Context(), cfg, slog.New(slog.DiscardHandler), &o, false)
+		l := newLoginRenewer(t.Context(), cfg, slog.New(slog.DiscardHandler), &o, false)
 		defer l.close()
 		requests, refuses, accepts := &authCounter{Client: client}, &authCounter{Client: client, reply: refusal}, &authCounter{Client: client}
-		l.register(requests)
-		l.register(struct{ commandSender }{refuses})
-		l.register(struct{ commandSender }{accepts})
+		l.registerConn(requests)
+		l.registerConn(struct{ commandSender }{refuses})
+		l.registerConn(struct{ commandSender }{accepts})
 		_, err := o.AuthCredentialsFn(rueidis.AuthCredentialsContext{})
 		require.NoError(t, err)
 

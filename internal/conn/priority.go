@@ -10,9 +10,9 @@ type Priority uint8
 
 // The priorities. Requests above PriorityNormal may also take the reserved in-flight slots.
 const (
-	Normal Priority = iota
-	Urgent          // a request that must not queue, such as a renewal or a release
-	Brief           // a release whose caller waits only briefly for the reply
+	PriorityNormal    Priority = iota
+	PriorityUrgent             // a request that must not queue, such as a renewal or a release
+	PriorityBriefWait          // a release whose caller waits only briefly for the reply
 )
 
 // PriorityKey is the context key for a Priority. The Priority is a context value so that derived
@@ -26,6 +26,6 @@ func PriorityOf(ctx context.Context) Priority {
 }
 
 // WithUrgentPriority returns a copy of ctx whose requests have PriorityUrgent.
-func AsUrgent(ctx context.Context) context.Context {
-	return context.WithValue(ctx, PriorityKey{}, Urgent)
+func WithUrgentPriority(ctx context.Context) context.Context {
+	return context.WithValue(ctx, PriorityKey{}, PriorityUrgent)
 }

@@ -20,48 +20,48 @@ func (s *Server) RequestProbe() { chans.Notify(s.probeRequests) }
 
 // SharedConnsOpened returns how many shared connections have been opened so far. When the number
 // changes, the server may have restarted.
-func (s *Server) Connections() int64 { return s.connections.Load() }
+func (s *Server) SharedConnsOpened() int64 { return s.sharedConnsOpened.Load() }
 
 // RepliedWithin reports whether any reply has arrived within d on a connection that requests share.
 // An overloaded server still sends replies when its connection already counts as silent.
-func (s *Server) HeardWithin(d time.Duration) bool {
+func (s *Server) RepliedWithin(d time.Duration) bool {
 	heard := func(c *Conn) bool {
-		return c != nil && c.wire.health.repliedWithin(d)
+		return c != nil && c.socket.health.repliedWithin(d)
 	}
-	s.shared.mu.Lock()
-	defer s.shared.mu.Unlock()
-	return heard(s.shared.current) || slices.ContainsFunc(s.shared.retired, heard)
+	s.sharedConnector.mu.Lock()
+	defer s.sharedConnector.mu.Unlock()
+	return heard(s.sharedConnector.currentConn) || slices.ContainsFunc(s.sharedConnector.replacedConns, heard)
 }
 
 // noteNewSharedConn counts a new shared connection. It requests a probe of the server after a
 // reconnection, or if conn has already ended. It ignores the other kinds of connection.
-func (c *connector) noteConnected(conn *Conn) {
+func (c *connector) noteNewSharedConn(conn *Conn) {
 	if c.sharedConnector != nil {
 		return
 	}
 	s := c.server
-	conn.wire.notifyOnClose.Store(s)
-	conn.wire.protocol.onFlush(s.noteFlush)
-	if s.connections.Add(1) > 1 || conn.Ended() {
+	conn.socket.serverToProbeOnClose.Store(s)
+	conn.socket.replyValidator.setFlushCallback(s.noteAnnouncedFlush)
+	if s.sharedConnsOpened.Add(1) > 1 || conn.IsClosedOrBroken() {
 		s.RequestProbe()
 	}
 }
 
 // probeContextKey is the context key that marks a request as sent by [Server.Probe].
-type probeKey struct{}
+type probeContextKey struct{}
 
 // Probe sends PING to the server, and connects first if necessary. The error is nil after any
 // reply, even an error reply. loading is true if the server still loads its data. A failed probe
 // starts no pause between attempts to connect, because requests would fail during that pause even
 // if the server were back.
 func (s *Server) Probe(ctx context.Context) (loading bool, err error) {
-	ctx = context.WithValue(AsUrgent(ctx), probeKey{}, true)
+	ctx = context.WithValue(WithUrgentPriority(ctx), probeContextKey{}, true)
 	for range 2 { // retry once, because a connection can break while the server is healthy
 		var c *Conn
 		c, err = s.Conn(ctx)
 		if err == nil {
 			result := c.Do(ctx, c.B().Ping().Build())
-			loading, err = reply.Of(result.Error()).Kind == reply.Loading, result.NonRedisError()
+			loading, err = reply.FromError(result.Error()).Kind == reply.Loading, result.NonRedisError()
 		}
 		if !IsBrokenConn(err) {
 			break

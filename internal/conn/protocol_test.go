@@ -59,7 +59,7 @@ func TestClosedConnectionSendsNoMoreOfItsRequests(t *testing.T) {
 		require.NoError(t, err)
 		server, err := listener.Accept()
 		require.NoError(t, err)
-		w := &wire{Conn: client, created: time.Now(), unwatch: func() bool { return true }}
+		w := &monitoredSocket{Conn: client, createdAt: time.Now(), cancelAutoClose: func() bool { return true }}
 		_, err = w.Write([]byte(command))
 		require.NoError(t, err)
 		require.NoError(t, w.Close())
@@ -75,8 +75,8 @@ func TestClosedConnectionSendsNoMoreOfItsRequests(t *testing.T) {
 func TestBusyReplyToUnsubscribeReachesNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	for reply, want := range map[string]error{"-BUSY a script runs\r\n": errUnexpectedReply, "-NOPERM no right\r\n": nil, "+PONG\r\n": nil} {
-		var p protocol
-		p.noteSent([]byte("*1\r\n$11\r\nUNSUBSCRIBE\r\n*1\r\n$4\r\nPING\r\n*1\r\n$7\r\nEVALSHA\r\n"))
+		var p replyValidator
+		p.noteSentCommands([]byte("*1\r\n$11\r\nUNSUBSCRIBE\r\n*1\r\n$4\r\nPING\r\n*1\r\n$7\r\nEVALSHA\r\n"))
 		_, err := p.validateReceived([]byte(reply))
 		require.ErrorIs(t, err, want, reply)
 	}

@@ -20,36 +20,36 @@ const (
 // Redis does handshakes on the thread that serves all requests, and a client opens new connections
 // when its requests are delayed. So a fleet could keep a server busy with handshakes forever. While
 // handshakes are slow, a client postpones the connections that it can do without.
-type SlowHandshakes struct {
-	until atomic.Pointer[time.Time] // nil unless handshakes count as slow
+type SlowHandshakeDetector struct {
+	slowUntil atomic.Pointer[time.Time] // nil unless handshakes count as slow
 }
 
 // noteHandshake records how long a successful TLS handshake took. A failed handshake must not be
 // recorded, because a dead server needs new connections. dialTime is how long the network
 // connection took to open. An idle server needs up to twice that time for a handshake.
-func (s *SlowHandshakes) noteHandshake(handshakeTime, dialTime time.Duration) {
+func (s *SlowHandshakeDetector) noteHandshake(handshakeTime, dialTime time.Duration) {
 	half := min(slowPeriodFactor*(handshakeTime-2*dialTime), maxSlowPeriod) / 2
 	if half <= 0 {
 		return
 	}
 	until := time.Now().Add(half + rand.N(half)) // so that clients do not all resume at once
 	for {
-		before := s.until.Load()
-		if before != nil && before.After(until) || s.until.CompareAndSwap(before, &until) {
+		before := s.slowUntil.Load()
+		if before != nil && before.After(until) || s.slowUntil.CompareAndSwap(before, &until) {
 			return
 		}
 	}
 }
 
 // IsSlow reports whether the server has recently delayed a TLS handshake.
-func (s *SlowHandshakes) Active() bool {
-	until := s.until.Load()
+func (s *SlowHandshakeDetector) IsSlow() bool {
+	until := s.slowUntil.Load()
 	if until == nil {
 		return false
 	}
 	if time.Until(*until) > 0 {
 		return true
 	}
-	s.until.CompareAndSwap(until, nil) // later requests need not read the clock
+	s.slowUntil.CompareAndSwap(until, nil) // later requests need not read the clock
 	return false
 }

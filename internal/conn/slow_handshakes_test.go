@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func (s *SlowHandshakes) lasts() time.Duration {
+func (s *SlowHandshakeDetector) lasts() time.Duration {
 	began := time.Now()
-	for s.Active() {
+	for s.IsSlow() {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return time.Since(began)
@@ -29,7 +29,7 @@ func TestHandshakesCountAsSlowInProportionToTheDelay(t *testing.T) {
 		{took: 9000 * ms, longest: 10_000 * ms},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var slowHandshakes SlowHandshakes
+			var slowHandshakes SlowHandshakeDetector
 			seen := make(map[time.Duration]bool)
 			for range 20 {
 				slowHandshakes.noteHandshake(c.took, c.connect)
@@ -48,10 +48,10 @@ func TestFailedHandshakeDoesNotCountAsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
-		d := dialer{life: t.Context(), Target: Target{SlowHandshakes: new(SlowHandshakes)}}
-		d.custom = func(context.Context, string, string) (net.Conn, error) { return near, nil }
-		_, err := d.connect(t.Context(), "127.0.0.1:1", "", &net.Dialer{Timeout: time.Second}, &tls.Config{MinVersion: tls.VersionTLS13})
+		d := dialer{lifetimeCtx: t.Context(), DialTarget: DialTarget{SlowHandshakes: new(SlowHandshakeDetector)}}
+		d.userDialer = func(context.Context, string, string) (net.Conn, error) { return near, nil }
+		_, err := d.dialAndHandshake(t.Context(), "127.0.0.1:1", "", &net.Dialer{Timeout: time.Second}, &tls.Config{MinVersion: tls.VersionTLS13})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.False(t, d.SlowHandshakes.Active())
+		require.False(t, d.SlowHandshakes.IsSlow())
 	})
 }

@@ -8,10 +8,10 @@ import (
 
 // spareDialInterval is how long a dial runs before an extra dial starts in parallel. It is also the
 // timeout of each extra dial.
-const spareInterval = time.Second
+const spareDialInterval = time.Second
 
 // netDialFunc opens a network connection, and returns when ctx ends.
-type netDial func(ctx context.Context) (net.Conn, error)
+type netDialFunc func(ctx context.Context) (net.Conn, error)
 
 // dialWithSpareDials calls firstDial. While that dial is unanswered, it also calls spareDial once
 // per spareDialInterval, if wantsSpare returns true. It returns the earliest connection, or the
@@ -21,13 +21,13 @@ type netDial func(ctx context.Context) (net.Conn, error)
 // each copy to the same dead end. A spare dial has another port. The first dial keeps running,
 // because the route may only be slow. The errors of spares are dropped, because callers take a
 // refused connection as evidence that a server has stopped.
-func dialWithSpares(ctx context.Context, firstDial, spareDial netDial, wantsSpare func() bool) (net.Conn, error) {
+func dialWithSpareDials(ctx context.Context, firstDial, spareDial netDialFunc, wantsSpare func() bool) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	spared := make(chan net.Conn, 1)
-	timer := time.AfterFunc(spareInterval, func() {
+	timer := time.AfterFunc(spareDialInterval, func() {
 		defer cancel()
-		spared <- dialSpares(ctx, spareDial, wantsSpare)
+		spared <- repeatSpareDials(ctx, spareDial, wantsSpare)
 	})
 	conn, err := firstDial(ctx)
 	if timer.Stop() {
@@ -46,9 +46,9 @@ func dialWithSpares(ctx context.Context, firstDial, spareDial netDial, wantsSpar
 
 // repeatSpareDials dials once in each spareDialInterval until it has a connection. It returns nil
 // if ctx ends first.
-func dialSpares(ctx context.Context, spareDial netDial, wantsSpare func() bool) net.Conn {
+func repeatSpareDials(ctx context.Context, spareDial netDialFunc, wantsSpare func() bool) net.Conn {
 	for ctx.Err() == nil {
-		interval, cancel := context.WithTimeout(ctx, spareInterval)
+		interval, cancel := context.WithTimeout(ctx, spareDialInterval)
 		if wantsSpare() {
 			if conn, err := spareDial(interval); err == nil {
 				cancel()

@@ -43,7 +43,7 @@ func TestEarliestConnectionWinsAndOnlyTheFirstDialCanFail(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var dials, open atomic.Int32
-			dial := func(o outcome) netDial {
+			dial := func(o outcome) netDialFunc {
 				return func(ctx context.Context) (net.Conn, error) {
 					dials.Add(1)
 					began := time.Now()
@@ -63,7 +63,7 @@ func TestEarliestConnectionWinsAndOnlyTheFirstDialCanFail(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			began := time.Now()
-			conn, err := dialWithSpares(ctx, dial(c.first), dial(c.spare), func() bool { return true })
+			conn, err := dialWithSpareDials(ctx, dial(c.first), dial(c.spare), func() bool { return true })
 			require.Equal(t, c.want, outcome{time.Since(began), err}, name)
 			require.Equal(t, 1+c.spares, dials.Load(), name)
 			if err == nil {

@@ -4,36 +4,36 @@ import "time"
 
 // replyTimer times the first replies of a pipeline, which excludes a WAIT at the pipeline's end.
 // rueidis returns all replies together, so the time must be taken where the bytes are read.
-type stopwatch struct {
-	started     time.Time
+type replyTimer struct {
+	startedAt   time.Time
 	repliesLeft int           // how many more replies must arrive before the timing stops
-	took        time.Duration // 0 until the last timed reply has arrived
+	elapsed     time.Duration // 0 until the last timed reply has arrived
 }
 
-func (s *stopwatch) countReply() {
+func (s *replyTimer) countReply() {
 	if s.repliesLeft == 0 {
 		return
 	}
 	s.repliesLeft--
 	if s.repliesLeft == 0 {
-		s.took = max(time.Since(s.started), 1)
+		s.elapsed = max(time.Since(s.startedAt), 1)
 	}
 }
 
 // StartTimingReplies starts timing the next n replies. Use it only on the connection from
 // [Server.ExclusiveConn], which no other request shares.
-func (c *Conn) StartStopwatch(n int) {
-	p := &c.wire.protocol
+func (c *Conn) StartTimingReplies(n int) {
+	p := &c.socket.replyValidator
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stopwatch = stopwatch{started: time.Now(), repliesLeft: n}
+	p.replyTimer = replyTimer{startedAt: time.Now(), repliesLeft: n}
 }
 
 // TimedRepliesDuration returns the time from StartTimingReplies to the last timed reply, or 0 if
 // that time is unknown.
-func (c *Conn) Stopwatch() time.Duration {
-	p := &c.wire.protocol
+func (c *Conn) TimedRepliesDuration() time.Duration {
+	p := &c.socket.replyValidator
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.stopwatch.took
+	return p.replyTimer.elapsed
 }

@@ -30,8 +30,8 @@ func TestSessionsAreKeptForEachHostAndPort(t *testing.T) {
 		MinVersion: tls.VersionTLS12, RootCAs: redistest.Roots(certificate), ClientSessionCache: tls.NewLRUClientSessionCache(0),
 	}
 	resumes := func(host, port string) bool {
-		d := dialer{Target: Target{Network: "tcp4"}, life: t.Context()}
-		conn, err := d.connect(t.Context(), "localhost:"+port, host, &net.Dialer{Timeout: time.Minute}, settings)
+		d := dialer{DialTarget: DialTarget{Network: "tcp4"}, lifetimeCtx: t.Context()}
+		conn, err := d.dialAndHandshake(t.Context(), "localhost:"+port, host, &net.Dialer{Timeout: time.Minute}, settings)
 		require.NoError(t, err)
 		defer conn.Close()
 		_, err = conn.Write([]byte("*1\r\n$4\r\nPING\r\n"))

@@ -10,9 +10,9 @@ import (
 func BenchmarkWatcher(b *testing.B) {
 	b.Run("lazy", func(b *testing.B) {
 		b.ReportAllocs()
-		var w Watcher
+		var w ContextWatcher
 		for b.Loop() {
-			w.Begin(b.Context()).End()
+			w.WatchRequest(b.Context()).StopWatching()
 		}
 	})
 	b.Run("standard", func(b *testing.B) {

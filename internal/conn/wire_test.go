@@ -24,7 +24,7 @@ func TestWriterYieldsOnlyAfterAPartlyFilledBuffer(t *testing.T) {
 	yields := func(size int) (n int) {
 		packet := bytes.Repeat([]byte(command), size/len(command))
 		for range writes {
-			w := &wire{Conn: sink{}, created: time.Now()} // new, since slow yields begin a pause
+			w := &monitoredSocket{Conn: sink{}, createdAt: time.Now()} // new, since slow yields begin a pause
 			var ran atomic.Bool
 			go ran.Store(true)
 			_, err := w.Write(packet)
@@ -35,17 +35,17 @@ func TestWriterYieldsOnlyAfterAPartlyFilledBuffer(t *testing.T) {
 		}
 		return n
 	}
-	require.Greater(t, yields(bufferSize/2), writes/2)
-	require.Less(t, yields(bufferSize), writes/2)
+	require.Greater(t, yields(connBufferSize/2), writes/2)
+	require.Less(t, yields(connBufferSize), writes/2)
 }
 
 func TestWriterHardlyYieldsWhileTheProcessIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var w wire
+		var w monitoredSocket
 		// yields writes 1000 times, 10 ms apart, while a trip through the run queue has this length.
 		yields := func(runQueue time.Duration) (n int) {
 			for range 1000 {
-				w.yield(func() {
+				w.yieldProcessor(func() {
 					n++
 					time.Sleep(runQueue)
 				})
@@ -55,7 +55,7 @@ func TestWriterHardlyYieldsWhileTheProcessIsBusy(t *testing.T) {
 		}
 		for range 3 {
 			require.Equal(t, 1000, yields(4*time.Millisecond))
-			w.yield(func() { time.Sleep(time.Minute) })
+			w.yieldProcessor(func() { time.Sleep(time.Minute) })
 			require.Equal(t, 1000, yields(time.Millisecond), "after the process was suspended once")
 			require.Equal(t, 4, yields(100*time.Millisecond))
 			time.Sleep(5 * time.Second)
@@ -87,8 +87,8 @@ func TestEndOfTheClientDiscardsUnansweredRequests(t *testing.T) {
 	for request, discards := range map[string]bool{"": false, "*1\r\n$4\r\nPING\r\n": true} {
 		life, end := context.WithCancel(t.Context())
 		socket := &lingering{closed: make(chan bool)}
-		d := dialer{life: life, custom: func(context.Context, string, string) (net.Conn, error) { return socket, nil }}
-		w, err := d.dial(t.Context(), "a:1", &net.Dialer{Timeout: time.Minute}, nil)
+		d := dialer{lifetimeCtx: life, userDialer: func(context.Context, string, string) (net.Conn, error) { return socket, nil }}
+		w, err := d.dialForRueidis(t.Context(), "a:1", &net.Dialer{Timeout: time.Minute}, nil)
 		require.NoError(t, err)
 		_, err = w.Write([]byte(request))
 		require.NoError(t, err)

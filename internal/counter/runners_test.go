@@ -23,8 +23,8 @@ const timeout = 3 * time.Second
 func newRetries(t *testing.T) *retries {
 	life, end := context.WithCancel(t.Context())
 	end()
-	s := &session.Session{Config: config.Config{Timeout: timeout}, Life: life}
-	return &retries{part: &part{session: s}, pace: upkeep.NewPace(s, runnersAtMost)}
+	s := &session.Session{Config: config.Config{Timeout: timeout}, LifetimeCtx: life}
+	return &retries{part: &part{session: s}, pace: upkeep.NewCleanUpLimiter(s, runnersAtMost)}
 }
 
 func (of *retries) addMany(count int) {
@@ -88,7 +88,7 @@ func orderAfter(t *testing.T, of *retries, steps string) string {
 
 func TestRunnersFollowThePace(t *testing.T) {
 	t.Parallel()
-	unsent := reqerr.FailedRequest(&conn.NotSentError{Err: conn.ErrSilent})
+	unsent := reqerr.MarkFailedRequest(&conn.NotSentError{Err: conn.ErrServerSilent})
 	for _, c := range []struct {
 		name          string
 		err           error
@@ -98,7 +98,7 @@ func TestRunnersFollowThePace(t *testing.T) {
 		{"quick success", nil, time.Millisecond, 64, 8},
 		{"slow success", nil, timeout / 2, 64, 5},
 		{"missing replica", fault.ErrNotReplicated, timeout / 2, 64, 5},
-		{"quick failure", conn.ErrBroken, time.Millisecond, 64, 4},
+		{"quick failure", conn.ErrBrokenBeforeSend, time.Millisecond, 64, 4},
 		{"timeout", context.DeadlineExceeded, timeout, 4, 4},
 		{"never sent", unsent, timeout, 64, 4},
 	} {

@@ -20,5 +20,5 @@ func TestAtomicAttemptLocksTheMutexAgainAfterAPanic(t *testing.T) {
 	defer e.mu.Unlock()
 	e.mu.AfterUnlock(func() { panic("callback") })
 	a := &atomicAcquisition{engine: e}
-	require.PanicsWithValue(t, "callback", func() { _ = a.sendRelocking(nil, nil) })
+	require.PanicsWithValue(t, "callback", func() { _ = a.runAcquireScriptRelocking(nil, nil) })
 }

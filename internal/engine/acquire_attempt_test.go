@@ -29,7 +29,7 @@ func TestCallThatEndsBehindARequestOfItsOwnerIsAnOutageOnlyWithoutAnAnswer(t *te
 			err := a.Attempt().Err
 			require.Error(t, err)
 			require.Equal(t, outage, reqerr.IsFailedRequest(err))
-			require.Equal(t, outage, a.ownerState.requestLocked)
+			require.Equal(t, outage, a.ownerState.requestLockTaken)
 		})
 	}
 }

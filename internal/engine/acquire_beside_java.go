@@ -9,7 +9,7 @@ import (
 // javaHeldLocksTTL is the longest time for which the client remembers that a Java process held a
 // lock. Forgetting too early costs little: a Java waiter may then wait up to a second for its first
 // turn, after which the client sees a Java holder again.
-const javaRemembered = 10 * time.Second
+const javaHeldLocksTTL = 10 * time.Second
 
 // javaHeldLocks is the set of locks that AcquireAtomic has recently found held by a Java process. A
 // waiting multi-lock takes such locks one after the other instead of in one script.
@@ -20,16 +20,18 @@ const javaRemembered = 10 * time.Second
 //
 // The client's mutex guards the set.
 type javaHeldLocks struct {
-	keys  map[string]bool
-	until clock.Instant // the whole set expires at this time
+	lockKeys  map[string]bool
+	expiresAt clock.Instant // the whole set expires at this time
 }
 
 func (b *javaHeldLocks) add(key string, now clock.Instant) {
-	if now >= b.until {
-		b.keys = make(map[string]bool)
-		b.until = now.Add(javaRemembered)
+	if now >= b.expiresAt {
+		b.lockKeys = make(map[string]bool)
+		b.expiresAt = now.Add(javaHeldLocksTTL)
 	}
-	b.keys[key] = true
+	b.lockKeys[key] = true
 }
 
-func (b *javaHeldLocks) has(key string, now clock.Instant) bool { return now < b.until && b.keys[key] }
+func (b *javaHeldLocks) has(key string, now clock.Instant) bool {
+	return now < b.expiresAt && b.lockKeys[key]
+}

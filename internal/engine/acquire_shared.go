@@ -15,21 +15,21 @@ import (
 
 // registerCallOnLocks counts a new call, so that a shutdown waits for the call. It stores a
 // reference to the owner's state for locks[i] in states[i], and fails if the client is closed.
-// After a success the caller must drop each reference, and call Session.FinishLocked once.
-func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*ownerState) error {
+// After a success the caller must drop each reference, and call Session.FinishCallLocked once.
+func (e *Engine) registerCallOnLocks(locks []*Lock, params *acquire.Params, states []*ownerState) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if err := e.session.AdmitLocked(); err != nil {
+	if err := e.session.AdmitCallLocked(); err != nil {
 		return err
 	}
 	for i, l := range locks {
 		var o *ownerState
 		if params.Fresh { // a new owner has had no hand-off, so its thread id is still its own
-			o = e.refThreadLocked(l, params.Owner)
+			o = e.retainStateOfThreadLocked(l, params.Owner)
 		} else {
-			o = e.refOwnerLocked(l, params.Owner)
+			o = e.retainOwnerStateLocked(l, params.Owner)
 		}
-		o.generatedByCall = params.Fresh
+		o.ownerGeneratedByCall = params.Fresh
 		states[i] = o //nolint:gosec // states is as long as locks
 	}
 	return nil
@@ -38,7 +38,7 @@ func (e *Engine) admitCall(locks []*Lock, params *acquire.Params, states []*owne
 // reportAcquireEvent adds the lock's name and the cause of any wait to an event, and queues the
 // event for the observers. Callers on a hot path check Events.Wants first, so that a client without
 // observers does not read the clock.
-func (e *Engine) reportCall(l *Lock, blame wait.Blame, report event.Event) {
+func (e *Engine) reportAcquireEvent(l *Lock, blame wait.Blame, report event.Event) {
 	report.Lock, report.LockKind = l.Name, l.Kind.Name
 	report.Owner.Client = e.session.ID
 	report.Cause = blame.Cause(report.Err, report.Took)
@@ -50,10 +50,10 @@ func (e *Engine) reportCall(l *Lock, blame wait.Blame, report event.Event) {
 // wait, most failed calls have left nothing in Redis when they return.
 func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerState) (resolved bool) {
 	grace := session.WithTimeout(requests, session.CancelGrace)
-	defer grace.End()
+	defer grace.Cancel()
 	resolved = true
 	for _, o := range states {
-		if e.awaitResolved(grace, o) != nil {
+		if e.awaitRequestsResolved(grace, o) != nil {
 			resolved = false
 		}
 	}
@@ -64,21 +64,21 @@ func (e *Engine) awaitCleanUp(requests *session.CallContext, states ...*ownerSta
 // errIfWaitEnded returns why the call may not continue, such as a cancelled context, or nil. If a
 // request has failed and the call was stopped too, the error names both causes, and combined is
 // true.
-func finalError(err error, stopReason func() error) (combined bool, final error) {
+func mergeWithStopReason(err error, stopReason func() error) (combined bool, final error) {
 	if reqerr.IsFailedRequest(err) {
 		if reason := stopReason(); reason != nil {
-			return true, reqerr.WithOutage(reason, err)
+			return true, reqerr.JoinWithOutageErr(reason, err)
 		}
 	}
-	return false, reqerr.Describe(err)
+	return false, reqerr.ToCallerError(err)
 }
 
 // addOtherOwnerToError adds a hint that another owner had l to the context error that ended a wait.
 // The hint says whether that owner is in this client, because the caller may then be waiting for
 // its own hold. The result wraps only err.
-func (e *Engine) nameOtherOwner(err error, l *Lock, o *ownerState) error {
+func (e *Engine) addOtherOwnerToError(err error, l *Lock, o *ownerState) error {
 	e.mu.Lock()
-	isLocal := e.hasRivalLocked(l, o)
+	isLocal := e.heldByOtherLocalOwnerLocked(l, o)
 	e.mu.Unlock()
 	if isLocal {
 		return fmt.Errorf("%w (another owner in this client had the lock)", err)

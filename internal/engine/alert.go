@@ -13,15 +13,17 @@ import (
 
 // maxUnannouncedLeaseCut is by how much a lease may become shorter without a message to the
 // waiters.
-const maxSilentShortening = time.Second
+const maxUnannouncedLeaseCut = time.Second
 
 // leaseCutMustWakeWaiters reports whether a lease has become so much shorter that the lock's
 // waiters, which sleep until its old end, must be woken.
-func needsAlert(oldEnd, newEnd clock.Instant) bool { return newEnd.Add(maxSilentShortening) < oldEnd }
+func leaseCutMustWakeWaiters(oldEnd, newEnd clock.Instant) bool {
+	return newEnd.Add(maxUnannouncedLeaseCut) < oldEnd
+}
 
 // wakeWaitersToRereadTTL tells the lock's waiters that the lease has become shorter. If the message
 // fails, each waiter wakes at its next poll, or when the old TTL has passed.
-func (h *Hold) alertWaiters(ctx context.Context) {
+func (h *Hold) wakeWaitersToRereadTTL(ctx context.Context) {
 	s := h.lock.Engine.session
-	_, _, _ = session.CallAndNode(ctx, s, s.Timeouts.AfterRelease, h.lock.Kind.Alert(h.lock.targetOf(h.Owner())))
+	_, _, _ = session.RunScriptReturningNode(ctx, s, s.Timeouts.AfterRelease, h.lock.Kind.Alert(h.lock.scriptKeysAndArgsFor(h.Owner())))
 }

@@ -14,14 +14,14 @@ const probeAndScriptRoundTrips = 3
 // keysIfAtomicScriptApplies returns the locks' keys if there are 2 to MaxAtomicLocks locks, all of
 // them plain or fenced locks of this client. Otherwise it returns nil. The keys of fencing-token
 // counters are left out, because each counter is on the same server as its lock.
-func (e *Engine) scriptKeys(locks []*Lock) []string {
+func (e *Engine) keysIfAtomicScriptApplies(locks []*Lock) []string {
 	if len(locks) < 2 || len(locks) > MaxAtomicLocks {
 		return nil
 	}
 	keys := make([]string, len(locks))
 	for i, l := range locks {
 		hasPlainHash := l.Kind.IsPlain() || l.Kind.IsFenced()
-		if l.Engine != e || !hasPlainHash || l.Spin != nil {
+		if l.Engine != e || !hasPlainHash || l.NewPollBackOff != nil {
 			return nil
 		}
 		keys[i] = l.Key
@@ -31,8 +31,8 @@ func (e *Engine) scriptKeys(locks []*Lock) []string {
 
 // locksFitOneScript reports whether one script can take or release all the locks. Their number and
 // kinds must suit the script, and their keys must be known to be on one server.
-func (e *Engine) fitOneScript(locks []*Lock) bool {
-	keys := e.scriptKeys(locks)
+func (e *Engine) locksFitOneScript(locks []*Lock) bool {
+	keys := e.keysIfAtomicScriptApplies(locks)
 	return keys != nil && e.session.Servers.AllowsMultiLockScript(keys)
 }
 
@@ -46,10 +46,10 @@ func (a *atomicAcquisition) mayUseOneScript(keys []string) bool {
 		return allowed
 	}
 	left := s.Timeouts.Command
-	if deadline, ok := a.waitContext.Deadline(); ok {
+	if deadline, ok := a.ctxWithWaitLimit.Deadline(); ok {
 		left = min(left, time.Until(deadline))
 	}
-	ctx, cancel := lifetime.WithDeadline(a.waitContext, time.Now().Add(left/2), nil)
+	ctx, cancel := lifetime.WithDeadline(a.ctxWithWaitLimit, time.Now().Add(left/2), nil)
 	defer cancel()
-	return s.Servers.AwaitMultiLockScript(ctx, keys, s.Rejecting(session.ClassNewCall))
+	return s.Servers.AwaitMultiLockScript(ctx, keys, s.RejectionSignal(session.ClassNewCall))
 }

@@ -20,15 +20,15 @@ func TestHoldingTableWorksAsOneMap(t *testing.T) {
 	}
 	locks := []*Lock{lock("a", plainKind), lock("a", plainKind), lock("a", other), lock("b", plainKind)}
 	rapid.Check(t, func(t *rapid.T) {
-		table, want := newOwnerTable(), make(map[ownerKey]*ownerState)
+		table, want := newOwnerStateTable(), make(map[ownerStateKey]*ownerState)
 		for range 50 {
-			o := &ownerState{lock: rapid.SampledFrom(locks).Draw(t, "lock"), thread: rapid.Int64Range(0, 2).Draw(t, "thread")}
+			o := &ownerState{lock: rapid.SampledFrom(locks).Draw(t, "lock"), threadID: rapid.Int64Range(0, 2).Draw(t, "thread")}
 			known := want[o.key()]
-			require.Same(t, known, table.get(o.lock, o.thread))
+			require.Same(t, known, table.get(o.lock, o.threadID))
 			if known == nil {
-				want[o.key()] = table.getOrAdd(o.lock, ownership.Owner{Thread: o.thread})
+				want[o.key()] = table.getOrAdd(o.lock, ownership.Owner{Thread: o.threadID})
 			} else {
-				require.Same(t, known, table.getOrAdd(o.lock, ownership.Owner{Thread: o.thread}))
+				require.Same(t, known, table.getOrAdd(o.lock, ownership.Owner{Thread: o.threadID}))
 				table.remove(known)
 				delete(want, o.key())
 			}

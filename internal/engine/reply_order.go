@@ -26,24 +26,24 @@ import (
 
 // errGrantOvertaken means that another reply contradicts a grant, and may be newer than the grant.
 // No caller sees this error, because the call tries again.
-var errOvertaken = errors.New("another reply contradicted the grant")
+var errGrantOvertaken = errors.New("another reply contradicted the grant")
 
 // assignReplyNumberLocked records the arrival order of a reply that has just granted the owner a
 // lock, or has shown that the lock is lost.
-func (e *Engine) numberReplyLocked(o *ownerState) { o.lastReply = e.requestCounter.Add(1) }
+func (e *Engine) assignReplyNumberLocked(o *ownerState) { o.lastReplyNumber = e.requestCounter.Add(1) }
 
 // grantOvertakenByOtherReplyLocked reports whether the grant of hold may be out of date. That is so
 // if a contradicting reply has arrived since the acquire request with the given number began. If
 // that reply gave the lock to another owner, the watchdog verifies that owner's holds.
-func (e *Engine) overtakenLocked(hold *Hold, requestNumber uint64) bool {
+func (e *Engine) grantOvertakenByOtherReplyLocked(hold *Hold, requestNumber uint64) bool {
 	o := hold.ownerState
-	overtaken := o.lastReply > requestNumber
-	if !e.hasRivalLocked(hold.lock, o) {
+	overtaken := o.lastReplyNumber > requestNumber
+	if !e.heldByOtherLocalOwnerLocked(hold.lock, o) {
 		return overtaken
 	}
 	for other := range e.ownerStates.all() { // rare, because Redis has lost a lock
-		if other.lastReply > requestNumber && other.conflictsLocked(hold) {
-			e.checkHoldsLocked(other)
+		if other.lastReplyNumber > requestNumber && other.conflictsWithHoldLocked(hold) {
+			e.planLossCheckSoonLocked(other)
 			overtaken = true
 		}
 	}
@@ -52,16 +52,16 @@ func (e *Engine) overtakenLocked(hold *Hold, requestNumber uint64) bool {
 
 // markConflictingHoldsLostLocked marks another owner's holds as lost if they conflict with a new
 // hold. The caller must know that Redis has granted the new hold after the other owner's holds.
-func (e *Engine) displaceLocked(other *ownerState, granted *Hold) {
-	if other.conflictsLocked(granted) {
-		e.loseLocked(other, errGrantedAgain)
+func (e *Engine) markConflictingHoldsLostLocked(other *ownerState, granted *Hold) {
+	if other.conflictsWithHoldLocked(granted) {
+		e.markAllHoldsLostLocked(other, errGrantedToOtherOwner)
 	}
 }
 
 // conflictsWithHoldLocked reports whether hold and the owner's live holds exclude each other.
-func (o *ownerState) conflictsLocked(hold *Hold) bool {
-	if len(o.holds) == 0 || o.thread == hold.ownerState.thread || !o.lock.Overlaps(hold.lock) {
+func (o *ownerState) conflictsWithHoldLocked(hold *Hold) bool {
+	if len(o.holds) == 0 || o.threadID == hold.ownerState.threadID || !o.lock.Overlaps(hold.lock) {
 		return false
 	}
-	return hold.mode() == lease.Exclusive || o.countLocked(lease.Exclusive) > 0
+	return hold.mode() == lease.Exclusive || o.holdCountLocked(lease.Exclusive) > 0
 }

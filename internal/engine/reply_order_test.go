@@ -23,8 +23,8 @@ func TestLocalHandOffDisplacesNoLaterGrant(t *testing.T) {
 		require.NoError(t, err)
 		waiter := e.queued(t.Context(), l, freshTerms())
 		leave := e.backlog(l)
-		unlock := &unlockCall{hold: hold, ctxWasLive: true}
-		_, err = unlock.begin(e.now())
+		unlock := &unlockCall{hold: hold, ctxWasLiveAtStart: true}
+		_, err = unlock.registerAndEndHold(e.now())
 		require.NoError(t, err)
 
 		server.Do(t, "DEL", l.Key)
@@ -33,11 +33,11 @@ func TestLocalHandOffDisplacesNoLaterGrant(t *testing.T) {
 		rival, err := e.Acquire(t.Context(), l, tryOnce)
 		require.NoError(t, err)
 
-		result := unlock.run(t.Context())
-		unlock.end(result.progress)
+		result := unlock.releaseAndAwaitResult(t.Context())
+		unlock.unregisterCall(result.unlockStage)
 		leave()
 		require.NoError(t, rival.Err())
-		require.ErrorIs(t, result.err, fault.ErrLost)
+		require.ErrorIs(t, result.errForCaller, fault.ErrLost)
 		require.NoError(t, rival.Unlock(t.Context()))
 		next, err := waiter.admitAndRun(t)
 		require.NoError(t, err)

@@ -20,28 +20,28 @@ var errRequestLockBusy = fault.Marked(
 // A request lock is an in-process FIFO mutex for one owner and one Redis lock. Unlike the client's
 // mutex, it stays locked during a request, so only one request at a time changes the owner's hold
 // count.
-type requestLockPlace struct {
+type requestLockWaiter struct {
 	ownerState *ownerState
 	// requestLockReceived is closed when the previous call passes the request lock to this call. It is
 	// nil if the request lock was free and this call took it immediately.
-	lockPassed chan struct{}
+	requestLockReceived chan struct{}
 }
 
 // queueForRequestLockLocked takes the request lock if it is free, and otherwise joins its queue. It
 // never blocks.
-func (o *ownerState) queueForRequestLockLocked() requestLockPlace {
-	place := requestLockPlace{ownerState: o}
-	if !o.tryRequestLockLocked() {
-		place.lockPassed = make(chan struct{})
-		o.requestQueue = append(o.requestQueue, place.lockPassed)
+func (o *ownerState) queueForRequestLockLocked() requestLockWaiter {
+	place := requestLockWaiter{ownerState: o}
+	if !o.tryTakeRequestLockLocked() {
+		place.requestLockReceived = make(chan struct{})
+		o.requestLockQueue = append(o.requestLockQueue, place.requestLockReceived)
 	}
 	return place
 }
 
 // awaitRequestLockRelocking waits for the request lock. If it returns true, the caller must call
 // releaseRequestLockLocked. If ctx is done first, or ctx.Done panics, the call leaves the queue.
-func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
-	if c.lockPassed == nil {
+func (c requestLockWaiter) awaitRequestLockRelocking(ctx context.Context) (acquired bool) {
+	if c.requestLockReceived == nil {
 		return true
 	}
 	// Release the client's mutex while waiting, and lock it again on return. Defer Lock before calling
@@ -50,12 +50,12 @@ func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
 	defer func() {
 		mu.Lock()
 		if !acquired {
-			c.withdrawLocked()
+			c.leaveQueueLocked()
 		}
 	}()
 	mu.Unlock()
 	select {
-	case <-c.lockPassed:
+	case <-c.requestLockReceived:
 		return true
 	case <-ctx.Done():
 		return false
@@ -64,10 +64,10 @@ func (c requestLockPlace) awaitRelocking(ctx context.Context) (acquired bool) {
 
 // leaveQueueLocked removes the call from the queue. If the call has received the request lock in
 // the meantime, leaveQueueLocked releases the request lock instead.
-func (c requestLockPlace) withdrawLocked() {
+func (c requestLockWaiter) leaveQueueLocked() {
 	o := c.ownerState
-	if i := slices.Index(o.requestQueue, c.lockPassed); i >= 0 {
-		o.requestQueue = slices.Delete(o.requestQueue, i, i+1)
+	if i := slices.Index(o.requestLockQueue, c.requestLockReceived); i >= 0 {
+		o.requestLockQueue = slices.Delete(o.requestLockQueue, i, i+1)
 	} else {
 		o.releaseRequestLockLocked()
 	}
@@ -84,23 +84,23 @@ func (o *ownerState) takeRequestLockRelocking(ctx context.Context) (err error) {
 	e := o.lock.Engine
 	for err == nil {
 		place := o.queueForRequestLockLocked()
-		if !place.awaitRelocking(ctx) {
-			return reqerr.FailedRequest(errRequestLockBusy)
+		if !place.awaitRequestLockRelocking(ctx) {
+			return reqerr.MarkFailedRequest(errRequestLockBusy)
 		}
-		if !o.inDoubt() {
+		if !o.hasUnresolvedRequests() {
 			return nil
 		}
 		o.releaseRequestLockLocked() // the resolver needs the request lock to do its work
-		e.mu.Without(func() { err = e.awaitOneTry(ctx, o) })
+		e.mu.RunUnlocked(func() { err = e.awaitOneResolverTry(ctx, o) })
 	}
 	return err
 }
 
 // tryTakeRequestLockLocked takes the request lock if it is free, and reports whether it did.
 // Hand-offs and the resolver use it, because they must not block.
-func (o *ownerState) tryRequestLockLocked() (acquired bool) {
-	acquired = !o.requestLocked
-	o.requestLocked = true
+func (o *ownerState) tryTakeRequestLockLocked() (acquired bool) {
+	acquired = !o.requestLockTaken
+	o.requestLockTaken = true
 	return acquired
 }
 
@@ -108,20 +108,20 @@ func (o *ownerState) tryRequestLockLocked() (acquired bool) {
 // resolver needs the request lock to clean up after a lost reply. So the function wakes the
 // resolver if the request lock is now free and the owner has unresolved requests.
 func (o *ownerState) releaseRequestLockLocked() {
-	o.passRequestLockLocked()
-	if !o.requestLocked && o.inDoubt() {
-		o.lock.Engine.resolver.addLocked(o)
+	o.passOrFreeRequestLockLocked()
+	if !o.requestLockTaken && o.hasUnresolvedRequests() {
+		o.lock.Engine.resolver.enqueueOwnerLocked(o)
 	}
 }
 
 // passOrFreeRequestLockLocked passes the request lock to the next queued call, or frees it if no
 // call is queued. Unlike releaseRequestLockLocked, it does not wake the resolver.
-func (o *ownerState) passRequestLockLocked() {
-	if len(o.requestQueue) == 0 {
-		o.requestLocked = false
-		o.lock.Engine.dropIfUnusedLocked(o)
+func (o *ownerState) passOrFreeRequestLockLocked() {
+	if len(o.requestLockQueue) == 0 {
+		o.requestLockTaken = false
+		o.lock.Engine.dropOwnerStateIfUnusedLocked(o)
 		return
 	}
-	close(o.requestQueue[0])
-	o.requestQueue = o.requestQueue[1:]
+	close(o.requestLockQueue[0])
+	o.requestLockQueue = o.requestLockQueue[1:]
 }

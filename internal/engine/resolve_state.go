@@ -23,7 +23,7 @@ type unresolvedRequest struct {
 	// requestNumber identifies the request whose reply was lost. The resolver writes a tombstone key
 	// with this number, which keeps the request from running later. The number is 0 if the request
 	// can't run any more.
-	request uint64
+	requestNumber uint64
 
 	// awaitsLateReply is true if the request's call was cancelled, and the reply may still arrive. If
 	// the reply arrives, the request can't run again, and needs no tombstone key. That saves memory: a
@@ -41,68 +41,68 @@ type unresolvedRequest struct {
 	// leaseExpiredBy is the time by which the request's data in Redis has expired by itself. That
 	// assumes that Redis ran the request within the command timeout. The resolver never gives up
 	// before this time.
-	until clock.Instant
+	leaseExpiredBy clock.Instant
 }
 
 // unresolvedRequestSet collects the unresolved requests of one owner state, and lets calls wait for
 // the resolver. The owner is "in doubt" for as long as it has such a set.
-type unresolvedSet struct {
-	resolved chan struct{} // closed when the resolver has cleaned up after the last request
-	waiting  atomic.Int32  // counts the calls in awaitRequestsResolved
+type unresolvedRequestSet struct {
+	allResolved      chan struct{} // closed when the resolver has cleaned up after the last request
+	waitingCallCount atomic.Int32  // counts the calls in awaitRequestsResolved
 
 	// The client's mutex guards the fields below.
 
-	list           []unresolvedRequest // the unresolved requests, oldest first
-	queue          *[]*ownerState      // points to the worker's queue that contains the owner state; nil if none
-	err            error               // the latest error that has kept the requests unresolved
-	failedOnMaster *topology.Node      // the master on which the resolver's last try failed
-	tryFailed      chan struct{}       // closed and replaced each time that a try of the resolver fails
+	requests          []unresolvedRequest // the unresolved requests, oldest first
+	workerQueue       *[]*ownerState      // points to the worker's queue that contains the owner state; nil if none
+	lastErr           error               // the latest error that has kept the requests unresolved
+	failedOnMaster    *topology.Node      // the master on which the resolver's last try failed
+	resolverTryFailed chan struct{}       // closed and replaced each time that a try of the resolver fails
 
 	// returnLockToTicket is set only after a failed Resume, and is that call's ticket. The resolver
 	// gives the lock back to this ticket instead of releasing the lock.
-	returnTo *ticket.Ticket
+	returnLockToTicket *ticket.Ticket
 }
 
 // addUnresolvedRequestLocked has the resolver clean up after the failed request u in the
 // background. err, if not nil, is the cause that calls report when they stop waiting for that
 // clean-up.
-func (e *Engine) markInDoubtLocked(o *ownerState, u unresolvedRequest, err error) {
-	u.until = o.expiresOnServerLocked(u.fairEntryTTL).Add(e.cfg.Timeout)
-	set := o.unresolved.Load()
+func (e *Engine) addUnresolvedRequestLocked(o *ownerState, u unresolvedRequest, err error) {
+	u.leaseExpiredBy = o.latestExpiryInRedisLocked(u.fairEntryTTL).Add(e.cfg.Timeout)
+	set := o.unresolvedRequests.Load()
 	if set == nil {
-		set = &unresolvedSet{resolved: make(chan struct{}), tryFailed: make(chan struct{}), err: reqerr.ErrNoAnswer}
-		o.unresolved.Store(set)
-		e.resolver.addLocked(o)
+		set = &unresolvedRequestSet{allResolved: make(chan struct{}), resolverTryFailed: make(chan struct{}), lastErr: reqerr.ErrNoAnswer}
+		o.unresolvedRequests.Store(set)
+		e.resolver.enqueueOwnerLocked(o)
 	}
-	set.list = append(set.list, u)
+	set.requests = append(set.requests, u)
 	if len(o.holds) == 0 && u.fairEntryTTL == 0 { // Redis may have a grant that no hold accounts for
-		e.waiters.AddOrphanLocked(o.lock.Key, set.resolved, o.hurryResolverLocked)
+		e.waitQueues.AddOrphanLocked(o.lock.Key, set.allResolved, o.prioritizeInResolverLocked)
 	}
 	if err != nil {
-		set.err = err
+		set.lastErr = err
 	}
 }
 
 // releaseInBackgroundLocked makes the resolver lower the owner's hold count in Redis to the number
 // of live holds in this client. If the owner has no holds, that releases the lock.
-func (e *Engine) releaseLaterLocked(o *ownerState, l *Lock, err error) {
-	e.markInDoubtLocked(o, unresolvedRequest{lock: l}, err)
+func (e *Engine) releaseInBackgroundLocked(o *ownerState, l *Lock, err error) {
+	e.addUnresolvedRequestLocked(o, unresolvedRequest{lock: l}, err)
 }
 
 // awaitsLateReplyLocked reports whether the reply to a cancelled call's request may still arrive.
-func (set *unresolvedSet) awaitsReplyLocked() bool {
-	return slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.awaitsLateReply })
+func (set *unresolvedRequestSet) awaitsLateReplyLocked() bool {
+	return slices.ContainsFunc(set.requests, func(u unresolvedRequest) bool { return u.awaitsLateReply })
 }
 
 // hasUnresolvedRequests reports whether the resolver must still clean up after a failed request of
 // the owner. It does not need the client's mutex.
-func (o *ownerState) inDoubt() bool { return o.unresolved.Load() != nil }
+func (o *ownerState) hasUnresolvedRequests() bool { return o.unresolvedRequests.Load() != nil }
 
 // ticketToReturnLockToLocked returns the ticket to which the resolver must give the lock back after
 // a failed Resume, or nil if there is no such ticket.
-func (o *ownerState) returnToLocked() *ticket.Ticket {
-	if set := o.unresolved.Load(); set != nil {
-		return set.returnTo
+func (o *ownerState) ticketToReturnLockToLocked() *ticket.Ticket {
+	if set := o.unresolvedRequests.Load(); set != nil {
+		return set.returnLockToTicket
 	}
 	return nil
 }
@@ -111,8 +111,8 @@ func (o *ownerState) returnToLocked() *ticket.Ticket {
 // owner's lock in Redis. The reply to a renewal then proves nothing. A release that the resolver
 // has yet to send does not count, because it will run after every renewal that has got its reply.
 func (o *ownerState) lostRequestMayRunLocked() bool {
-	set := o.unresolved.Load()
-	return set != nil && slices.ContainsFunc(set.list, func(u unresolvedRequest) bool { return u.request != 0 || u.awaitsLateReply })
+	set := o.unresolvedRequests.Load()
+	return set != nil && slices.ContainsFunc(set.requests, func(u unresolvedRequest) bool { return u.requestNumber != 0 || u.awaitsLateReply })
 }
 
 // awaitLateReply waits up to one command timeout for the reply to a cancelled call's request. It
@@ -121,43 +121,43 @@ func (o *ownerState) lostRequestMayRunLocked() bool {
 // A reply saves work: the request has run, so the resolver need not keep it from running later. On
 // a dead connection no reply arrives, and the resolver queries the server on another connection.
 func (e *Engine) awaitLateReply(o *ownerState, requestNumber uint64, unanswered *conn.UnansweredError) {
-	ctx, cancel := context.WithTimeout(e.session.Life, e.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(e.session.LifetimeCtx, e.cfg.Timeout)
 	defer cancel()
-	replied := unanswered.Answered(ctx.Done())
+	replied := unanswered.AwaitLateReply(ctx.Done())
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	list := o.unresolved.Load().list
+	list := o.unresolvedRequests.Load().requests
 	for i := range list {
-		if u := &list[i]; u.request == requestNumber && u.awaitsLateReply {
+		if u := &list[i]; u.requestNumber == requestNumber && u.awaitsLateReply {
 			u.awaitsLateReply = false
 			if replied {
-				u.request = 0
-				o.ledger.AdvanceEpoch()
+				u.requestNumber = 0
+				o.leaseLedger.AdvanceEpoch()
 			}
 		}
 	}
-	e.resolver.addLocked(o)
+	e.resolver.enqueueOwnerLocked(o)
 }
 
 // awaitRequestsResolved waits until the resolver has cleaned up after all of the owner's requests
 // whose outcome is unknown. If ctx is done first, it returns the error that is holding up the
 // resolver. The caller must not hold the owner's request lock, because the resolver needs that
 // lock.
-func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
-	set := o.unresolved.Load()
+func (e *Engine) awaitRequestsResolved(ctx context.Context, o *ownerState) error {
+	set := o.unresolvedRequests.Load()
 	if set == nil {
 		return nil
 	}
-	set.waiting.Add(1)
-	defer set.waiting.Add(-1)
+	set.waitingCallCount.Add(1)
+	defer set.waitingCallCount.Add(-1)
 	e.mu.Lock()
-	o.hurryResolverLocked()
+	o.prioritizeInResolverLocked()
 	e.mu.Unlock()
 	select {
-	case <-set.resolved:
+	case <-set.allResolved:
 		return nil
 	case <-ctx.Done():
-		return e.whyInDoubt(set)
+		return e.errIfStillUnresolved(set)
 	}
 }
 
@@ -165,63 +165,63 @@ func (e *Engine) awaitResolved(ctx context.Context, o *ownerState) error {
 // awaitRequestsResolved, it also returns an error as soon as one try of the resolver fails, so that
 // the caller can apply its own retry policy. A failure on a node that is no longer the lock's
 // master is ignored, because the resolver will try the new master.
-func (e *Engine) awaitOneTry(ctx context.Context, o *ownerState) error {
-	set := o.unresolved.Load()
+func (e *Engine) awaitOneResolverTry(ctx context.Context, o *ownerState) error {
+	set := o.unresolvedRequests.Load()
 	if set == nil {
 		return nil
 	}
 	for {
 		e.mu.Lock()
-		tried := set.tryFailed
+		tried := set.resolverTryFailed
 		e.mu.Unlock()
 		select {
-		case <-set.resolved:
+		case <-set.allResolved:
 			return nil
 		case <-ctx.Done():
-			return e.whyInDoubt(set)
-		case <-e.session.Life.Done(): // the client has closed, which stops the resolver
+			return e.errIfStillUnresolved(set)
+		case <-e.session.LifetimeCtx.Done(): // the client has closed, which stops the resolver
 			return fault.ErrClosed
 		case <-tried:
 		}
 		e.mu.Lock()
 		master := set.failedOnMaster
 		e.mu.Unlock()
-		if !e.session.Servers.IsFormerMaster(ctx, o.lock.Key, master, set.resolved) {
-			return e.whyInDoubt(set)
+		if !e.session.Servers.IsFormerMaster(ctx, o.lock.Key, master, set.allResolved) {
+			return e.errIfStillUnresolved(set)
 		}
 	}
 }
 
 // errIfStillUnresolved returns the error for a call that stops waiting for the clean-up of failed
 // requests. It returns nil if all requests in the set have been resolved meanwhile.
-func (e *Engine) whyInDoubt(set *unresolvedSet) error {
+func (e *Engine) errIfStillUnresolved(set *unresolvedRequestSet) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(set.list) == 0 {
+	if len(set.requests) == 0 {
 		return nil
 	}
-	if conn.NotSent(set.err) { // the missing connection would fail the call anyway
-		return reqerr.FailedRequest(set.err)
+	if conn.IsNotSent(set.lastErr) { // the missing connection would fail the call anyway
+		return reqerr.MarkFailedRequest(set.lastErr)
 	}
-	return reqerr.FailedRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.err))
+	return reqerr.MarkFailedRequest(fmt.Errorf("the outcome of an earlier request is not known yet: %w", set.lastErr))
 }
 
 // removeResolvedRequestsLocked removes the owner's n oldest unresolved requests. If no request is
 // left, it wakes the calls that wait for the resolver. The caller must have the owner's request
 // lock.
-func (e *Engine) removeResolvedLocked(o *ownerState, count int) {
-	set := o.unresolved.Load()
-	set.list = set.list[count:]
-	if len(set.list) > 0 {
+func (e *Engine) removeResolvedRequestsLocked(o *ownerState, count int) {
+	set := o.unresolvedRequests.Load()
+	set.requests = set.requests[count:]
+	if len(set.requests) > 0 {
 		return
 	}
-	o.unresolved.Store(nil)
-	e.waiters.RemoveOrphanLocked(o.lock.Key, set.resolved)
-	close(set.resolved)
-	delete(e.resolver.ownersInDoubt, o)
-	delete(e.resolver.pastLease, o)
+	o.unresolvedRequests.Store(nil)
+	e.waitQueues.RemoveOrphanLocked(o.lock.Key, set.allResolved)
+	close(set.allResolved)
+	delete(e.resolver.ownersWithUnresolvedRequests, o)
+	delete(e.resolver.ownersRetriedPastLease, o)
 	if len(o.holds) > 0 {
-		e.renewSoonLocked(o) // restore the validity, which the lost request may have shortened
+		e.planRenewalRetryLocked(o) // restore the validity, which the lost request may have shortened
 	}
 	e.session.WakeDrainLocked()
 }

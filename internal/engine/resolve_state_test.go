@@ -31,13 +31,13 @@ func TestReleaseIsNotBuiltUponAnEntryInDoubt(t *testing.T) {
 		holds = append(holds, hold)
 	}
 	o := holds[0].ownerState
-	entry := e.beginChangeLocked(e.now(), o, l, 3, time.Second)
-	e.markInDoubtLocked(o, unresolvedRequest{lock: l, request: entry.request}, nil)
+	entry := e.beginHoldChangeLocked(e.now(), o, l, 3, time.Second)
+	e.addUnresolvedRequestLocked(o, unresolvedRequest{lock: l, requestNumber: entry.requestNumber}, nil)
 	left, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, holds[1].Unlock(left), fault.ErrUnavailable, "not yet confirmed")
-	require.LessOrEqual(t, o.ledger.ValidUntil(lease.Exclusive), e.validityEnd(entry.sent, entry.lease))
-	require.Len(t, o.unresolved.Load().list, 2, "the resolver releases it")
+	require.LessOrEqual(t, o.leaseLedger.ValidUntil(lease.Exclusive), e.leaseValidityEnd(entry.sentAt, entry.lease))
+	require.Len(t, o.unresolvedRequests.Load().requests, 2, "the resolver releases it")
 }
 
 // Close waits one command timeout, and the answer can take longer: for as long as replicas may.
@@ -50,8 +50,8 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 		defer server.Cont(t)
 		l, owner := NewLock(e, "order:1001", plainKind, LockOptions{}), int64(1)
 		e.mu.Lock()
-		o := e.refOwnerLocked(l, ownership.Owner{Thread: owner})
-		e.markInDoubtLocked(o, unresolvedRequest{lock: l, request: e.requestCounter.Add(1)}, nil)
+		o := e.retainOwnerStateLocked(l, ownership.Owner{Thread: owner})
+		e.addUnresolvedRequestLocked(o, unresolvedRequest{lock: l, requestNumber: e.requestCounter.Add(1)}, nil)
 		e.mu.Unlock()
 		ended := make(chan error, 1)
 		go func() {
@@ -77,23 +77,23 @@ func TestCallThatWaitsForARequestInDoubtEndsWithTheClient(t *testing.T) {
 // given up by then, the lock would stay taken without a holder.
 func TestRequestInDoubtIsSettledForAsLongAsTheLeaseThatItMayHaveSet(t *testing.T) {
 	t.Parallel()
-	lost := reqerr.FailedRequest(reqerr.ErrNoAnswer)
-	for _, mode := range []lease.Mode{lease.Exclusive, lease.Shared} {
+	lost := reqerr.MarkFailedRequest(reqerr.ErrNoAnswer)
+	for _, mode := range []lease.HoldMode{lease.Exclusive, lease.Shared} {
 		e := bare(config.Config{})
 		e.session.Servers = new(topology.Topology)
 		l := NewLock(e, "order:1001", likePlain(kinds.Kind{Name: "plain", Mode: mode}), LockOptions{})
 
-		acquiring := e.refOwnerLocked(l, ownership.Owner{Thread: 2})
-		c := e.beginChangeLocked(e.now(), acquiring, l, 1, time.Hour)
-		c.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, acquiring.unresolved.Load().list[0].until, c.sent.Add(time.Hour), mode)
+		acquiring := e.retainOwnerStateLocked(l, ownership.Owner{Thread: 2})
+		c := e.beginHoldChangeLocked(e.now(), acquiring, l, 1, time.Hour)
+		c.recordOutcomeLocked(lost, false)
+		require.GreaterOrEqual(t, acquiring.unresolvedRequests.Load().requests[0].leaseExpiredBy, c.sentAt.Add(time.Hour), mode)
 
-		releasing := e.refOwnerLocked(l, ownership.Owner{Thread: 1})
-		c = e.beginChangeLocked(e.now(), releasing, l, 1, time.Hour)
-		c.concludeLocked(nil, true)
-		release := e.beginChangeLocked(e.now(), releasing, l, 0, time.Millisecond)
-		release.concludeLocked(lost, false)
-		require.GreaterOrEqual(t, releasing.unresolved.Load().list[0].until, c.sent.Add(time.Hour), mode)
+		releasing := e.retainOwnerStateLocked(l, ownership.Owner{Thread: 1})
+		c = e.beginHoldChangeLocked(e.now(), releasing, l, 1, time.Hour)
+		c.recordOutcomeLocked(nil, true)
+		release := e.beginHoldChangeLocked(e.now(), releasing, l, 0, time.Millisecond)
+		release.recordOutcomeLocked(lost, false)
+		require.GreaterOrEqual(t, releasing.unresolvedRequests.Load().requests[0].leaseExpiredBy, c.sentAt.Add(time.Hour), mode)
 	}
 }
 
@@ -108,9 +108,9 @@ func TestRenewalsDuringAReleaseHavePauses(t *testing.T) {
 	inner, err := e.Acquire(t.Context(), l, acquire.Params{Owner: owner, Lease: time.Minute})
 	require.NoError(t, err)
 	o, now := inner.ownerState, e.now()
-	inner.endLocked()
+	inner.markReleasedLocked()
 	e.beginReleaseLocked(o, l)
-	require.Len(t, e.collectDueWork(now).renew, 1)
-	e.applyRenewalResultLocked(renewalSnapshot{ownerState: o, epoch: o.ledger.Epoch(), exclusive: true}, now, now, true, nil)
-	require.Empty(t, e.collectDueWork(now).renew, "the next renewal is sent at once")
+	require.Len(t, e.collectDueWatchdogWork(now).ownersToRenew, 1)
+	e.applyOwnerRenewalResultLocked(renewalSnapshot{ownerState: o, ledgerEpoch: o.leaseLedger.Epoch(), hasExclusiveHolds: true}, now, now, true, nil)
+	require.Empty(t, e.collectDueWatchdogWork(now).ownersToRenew, "the next renewal is sent at once")
 }

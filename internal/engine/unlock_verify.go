@@ -24,23 +24,23 @@ import (
 //     found lost, which markHoldsLostLocked also counts.
 
 // recordLocalHandOffLocked records that Unlock has given the lock to a waiter without a request.
-func (u *unlockCall) beginVerifyingLocked() {
-	u.advance(stateHandedOffLocally)
-	u.firstHoldRequests = u.ownerState.firstHoldRequests
-	u.ownerState.verifyingUnlocks++
+func (u *unlockCall) recordLocalHandOffLocked() {
+	u.setStateIfReleasing(stateHandedOffLocally)
+	u.firstHoldRequestsAtHandOff = u.ownerState.firstHoldRequestCount
+	u.ownerState.unlocksVerifyingHandOff++
 }
 
 // verifyLocalHandOffInRedis asks Redis whether it still has the lock, after Unlock has given the
 // lock to a waiter without a request. It returns the outcome of Unlock. If Redis has lost the lock,
 // it also ends the new holder's hold.
-func (u *unlockCall) verifyHandOff() unlockResult {
+func (u *unlockCall) verifyLocalHandOffInRedis() unlockResult {
 	e, l := u.hold.lock.Engine, u.hold.lock
-	field := l.Field(u.ownerState.owner())
+	field := l.OwnerHashField(u.ownerState.owner())
 	read := luacall.InspectFields(l.Kind.Inspect(l.Key), field)
 	var state luacall.State
 	// Ignore Retry's context: u.requestCtx already outlives a cancellation by a grace period.
-	err := e.session.Retry(&u.requests, reqerr.Retryable, func(context.Context) (err error) {
-		state, _, err = session.CallAndNode(&u.requests, e.session, e.session.Timeouts.Release, read)
+	err := e.session.RunWithRetries(&u.requestCtx, reqerr.Retryable, func(context.Context) (err error) {
+		state, _, err = session.RunScriptReturningNode(&u.requestCtx, e.session, e.session.Timeouts.Release, read)
 		return err
 	})
 	e.mu.Lock()
@@ -48,16 +48,16 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 	why := errHolderGone
 	if err == nil && l.Kind.Count(state, field) == 0 {
 		why = causeOfLoss(state)
-		err = u.loseUnlessReleasedRelocking(why)
+		err = u.markLostUnlessReleasedRelocking(why)
 	}
 	switch {
-	case u.sawLossLocked():
-		return unlockResult{progress: progressDone, err: e.explainLoss(why)}
+	case u.lockLostDuringCallLocked():
+		return unlockResult{unlockStage: unlockDone, errForCaller: e.explainLoss(why)}
 	case err != nil:
-		err = fmt.Errorf("the server did not confirm the release after a hand-off: %w", reqerr.Describe(err))
-		return unlockResult{progress: progressUnconfirmed, err: err}
+		err = fmt.Errorf("the server did not confirm the release after a hand-off: %w", reqerr.ToCallerError(err))
+		return unlockResult{unlockStage: unlockUnconfirmed, errForCaller: err}
 	default:
-		return unlockResult{progress: progressDone}
+		return unlockResult{unlockStage: unlockDone}
 	}
 }
 
@@ -65,18 +65,18 @@ func (u *unlockCall) verifyHandOff() unlockResult {
 // owner following a hand-off without a request. A later holder may simply have released the lock,
 // and then the function does nothing. To know that, it first waits for the outcome of the owner's
 // requests. It returns an error if that outcome does not arrive in time.
-func (u *unlockCall) loseUnlessReleasedRelocking(cause error) error {
+func (u *unlockCall) markLostUnlessReleasedRelocking(cause error) error {
 	o := u.ownerState
-	if err := o.takeRequestLockRelocking(&u.requests); err != nil {
+	if err := o.takeRequestLockRelocking(&u.requestCtx); err != nil {
 		return err
 	}
 	defer o.releaseRequestLockLocked()
-	if o.firstHoldRequests != u.firstHoldRequests || o.ledger.MayHaveCount(lease.Exclusive, 0) {
+	if o.firstHoldRequestCount != u.firstHoldRequestsAtHandOff || o.leaseLedger.MayHaveCount(lease.Exclusive, 0) {
 		return nil
 	}
-	if !u.sawLossLocked() { // count the loss once, or 256 calls would overflow the 8-bit counter
-		o.losses[lease.Exclusive]++
+	if !u.lockLostDuringCallLocked() { // count the loss once, or 256 calls would overflow the 8-bit counter
+		o.lossCountByMode[lease.Exclusive]++
 	}
-	o.lock.Engine.loseLocked(o, cause)
+	o.lock.Engine.markAllHoldsLostLocked(o, cause)
 	return nil
 }

@@ -34,7 +34,7 @@ func (s *server) pass(d time.Duration) {
 func (s *server) free() bool { return s.hash == 0 }
 
 // set runs read_acquire, read_set, read_release, write_acquire, write_set or write_release.
-func (s *server) set(m lease.Mode, count int, ttl time.Duration) (took bool) {
+func (s *server) set(m lease.HoldMode, count int, ttl time.Duration) (took bool) {
 	end := s.now.Add(ttl)
 	entered := s.counts[m] > 0
 	switch {
@@ -91,7 +91,7 @@ func (s *server) renew(exclusive, shared bool, ttl time.Duration) (held bool) {
 
 // protects says until when the server keeps everybody out whom a hold excludes, whatever other
 // owners do: in a lock of readers only, the next of them to leave shortens it to the markers.
-func (s *server) protects(m lease.Mode) clock.Instant {
+func (s *server) protects(m lease.HoldMode) clock.Instant {
 	switch {
 	case s.counts[m] == 0:
 		return 0
@@ -105,11 +105,11 @@ func (s *server) protects(m lease.Mode) clock.Instant {
 // client does what the engine does with a Ledger.
 type client struct {
 	*server
-	ledger lease.Ledger
+	ledger lease.HoldCountLedger
 	counts [2]int // its holds by mode
 
 	inDoubt bool // the answer to a request of a mode was lost
-	doubt   lease.Mode
+	doubt   lease.HoldMode
 	late    func() // that request, if it may still arrive
 
 	renewing bool // a renewal is under way, with what follows
@@ -125,7 +125,7 @@ func draw(t *rapid.T, what string, longest int) time.Duration {
 // request enters, extends or releases. The answer can be lost, and the request can arrive late.
 func (c *client) request(t *rapid.T) {
 	c.settle(t)
-	m := lease.Mode(rapid.Uint8Range(0, 1).Draw(t, "mode"))
+	m := lease.HoldMode(rapid.Uint8Range(0, 1).Draw(t, "mode"))
 	if m == lease.Exclusive && c.counts == [2]int{0, 1} {
 		m = lease.Shared // a reader can't become a writer
 	}
@@ -134,28 +134,28 @@ func (c *client) request(t *rapid.T) {
 		return
 	}
 	ttl := draw(t, "ttl", 100)
-	c.ledger.Begin(m, count, c.now.Add(ttl))
+	c.ledger.BeginRequest(m, count, c.now.Add(ttl))
 	c.pass(draw(t, "latency", 5))
 	run := func() bool { return c.set(m, count, ttl) }
 	switch fate := rapid.SampledFrom([]string{"answered", "answered", "answer lost", "not sent", "late"}).Draw(t, "fate"); fate {
 	case "answered":
 		if run() {
-			c.ledger.TookEffect()
+			c.ledger.RecordApplied()
 			c.counts[m] = count
 			return
 		}
-		c.ledger.HadNoEffect()
+		c.ledger.RecordNotApplied()
 		if c.counts[m] > 0 {
 			c.lose()
 		}
 	case "not sent":
-		c.ledger.HadNoEffect()
+		c.ledger.RecordNotApplied()
 	default:
 		c.inDoubt, c.doubt, c.late = true, m, func() { run() }
 		if fate == "answer lost" {
 			c.arrive(t)
 		}
-		c.ledger.MayHaveEffect()
+		c.ledger.RecordMaybeApplied()
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *client) settle(*rapid.T) {
 		return
 	}
 	c.inDoubt, c.late = false, nil
-	if !c.ledger.Resolve(c.doubt, c.server.counts[c.doubt]) {
+	if !c.ledger.KeepStatesWithCount(c.doubt, c.server.counts[c.doubt]) {
 		c.lose()
 		return
 	}
@@ -181,8 +181,8 @@ func (c *client) settle(*rapid.T) {
 // lose gives up everything. The server may still have it, which the engine releases.
 func (c *client) lose() {
 	for m := range c.counts {
-		c.ledger.Begin(lease.Mode(m), 0, 0)
-		c.ledger.TookEffect()
+		c.ledger.BeginRequest(lease.HoldMode(m), 0, 0)
+		c.ledger.RecordApplied()
 	}
 	c.counts, c.server.counts = [2]int{}, [2]int{}
 	c.marker = 0
@@ -201,9 +201,9 @@ func (c *client) renew(t *rapid.T) {
 
 func (c *client) renewed(*rapid.T) {
 	if c.renewing && c.held && !c.inDoubt {
-		c.ledger.Renewed(c.epoch, c.end)
-		c.ledger.RenewedMode(lease.Exclusive, c.epoch, c.end)
-		c.ledger.RenewedMode(lease.Shared, c.epoch, c.end)
+		c.ledger.RecordRenewal(c.epoch, c.end)
+		c.ledger.RecordRenewalOfMode(lease.Exclusive, c.epoch, c.end)
+		c.ledger.RecordRenewalOfMode(lease.Shared, c.epoch, c.end)
 	}
 	c.renewing = false
 }
@@ -225,7 +225,7 @@ func (c *client) otherLeaves(*rapid.T) {
 
 func (c *client) check(t *rapid.T) {
 	for m := range c.counts {
-		mode := lease.Mode(m)
+		mode := lease.HoldMode(m)
 		trust := c.ledger.ValidUntil(mode)
 		if c.counts[m] > 0 && trust > c.now && trust > c.protects(mode) {
 			t.Fatalf("holds of mode %d are trusted for %v, and protected for %v", m, trust.Sub(c.now), c.protects(mode).Sub(c.now))
@@ -255,61 +255,61 @@ func TestTrustNeverOutlivesWhatTheServerProtects(t *testing.T) {
 // shortened the lease that this one set.
 func TestRenewalFromBeforeALateAnswerCountsForNothing(t *testing.T) {
 	t.Parallel()
-	var r lease.Ledger
-	r.Begin(lease.Exclusive, 1, clock.Instant(time.Minute))
-	r.TookEffect()
+	var r lease.HoldCountLedger
+	r.BeginRequest(lease.Exclusive, 1, clock.Instant(time.Minute))
+	r.RecordApplied()
 	epoch := r.Epoch()
 	r.AdvanceEpoch()
-	require.False(t, r.Renewed(epoch, clock.Instant(time.Hour)))
-	require.False(t, r.Unchanged(epoch))
+	require.False(t, r.RecordRenewal(epoch, clock.Instant(time.Hour)))
+	require.False(t, r.UnchangedSince(epoch))
 	require.Equal(t, clock.Instant(time.Minute), r.ValidUntil(lease.Exclusive))
-	require.True(t, r.Renewed(r.Epoch(), clock.Instant(time.Hour)))
+	require.True(t, r.RecordRenewal(r.Epoch(), clock.Instant(time.Hour)))
 }
 
 func TestRenewalDuringAReleaseCountsIfTheReleaseHadNoEffect(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		conclude func(*lease.Ledger)
+		conclude func(*lease.HoldCountLedger)
 		until    clock.Instant
 	}{
-		"no effect": {(*lease.Ledger).HadNoEffect, clock.Instant(time.Minute)},
-		"effect":    {(*lease.Ledger).TookEffect, clock.Instant(2 * time.Second)},
-		"in doubt":  {(*lease.Ledger).MayHaveEffect, clock.Instant(2 * time.Second)},
+		"no effect": {(*lease.HoldCountLedger).RecordNotApplied, clock.Instant(time.Minute)},
+		"effect":    {(*lease.HoldCountLedger).RecordApplied, clock.Instant(2 * time.Second)},
+		"in doubt":  {(*lease.HoldCountLedger).RecordMaybeApplied, clock.Instant(2 * time.Second)},
 	} {
-		var r lease.Ledger
-		r.Begin(lease.Exclusive, 2, clock.Instant(time.Second))
-		r.TookEffect()
+		var r lease.HoldCountLedger
+		r.BeginRequest(lease.Exclusive, 2, clock.Instant(time.Second))
+		r.RecordApplied()
 		epoch := r.Epoch()
-		r.Begin(lease.Exclusive, 1, clock.Instant(2*time.Second))
-		require.True(t, r.Renewed(epoch, clock.Instant(time.Minute)), name)
+		r.BeginRequest(lease.Exclusive, 1, clock.Instant(2*time.Second))
+		require.True(t, r.RecordRenewal(epoch, clock.Instant(time.Minute)), name)
 		require.Equal(t, clock.Instant(2*time.Second), r.ValidUntil(lease.Exclusive), "the release can still shorten the lease")
 		c.conclude(&r)
 		require.Equal(t, c.until, r.ValidUntil(lease.Exclusive), name)
-		require.Equal(t, name == "no effect", r.Renewable(epoch), name)
+		require.Equal(t, name == "no effect", r.AcceptsRenewal(epoch), name)
 	}
 }
 
 func TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped(t *testing.T) {
 	t.Parallel()
-	request := func(m lease.Mode, conclude func(*lease.Ledger)) func(*lease.Ledger) {
-		return func(r *lease.Ledger) {
-			r.Begin(m, 1, clock.Instant(time.Second))
+	request := func(m lease.HoldMode, conclude func(*lease.HoldCountLedger)) func(*lease.HoldCountLedger) {
+		return func(r *lease.HoldCountLedger) {
+			r.BeginRequest(m, 1, clock.Instant(time.Second))
 			conclude(r)
 		}
 	}
-	read, write := request(lease.Shared, (*lease.Ledger).TookEffect), request(lease.Exclusive, (*lease.Ledger).TookEffect)
+	read, write := request(lease.Shared, (*lease.HoldCountLedger).RecordApplied), request(lease.Exclusive, (*lease.HoldCountLedger).RecordApplied)
 	for name, c := range map[string]struct {
-		overlap []func(*lease.Ledger)
+		overlap []func(*lease.HoldCountLedger)
 		counts  bool
 	}{
-		"reads":            {[]func(*lease.Ledger){read, read, read}, true},
-		"a write, a read":  {[]func(*lease.Ledger){write, read}, false},
-		"a read, a write":  {[]func(*lease.Ledger){read, write}, false},
-		"a read in doubt":  {[]func(*lease.Ledger){request(lease.Shared, (*lease.Ledger).MayHaveEffect)}, false},
-		"a late reply":     {[]func(*lease.Ledger){read, (*lease.Ledger).AdvanceEpoch}, false},
-		"reads after that": {[]func(*lease.Ledger){(*lease.Ledger).AdvanceEpoch, read, read}, false},
+		"reads":            {[]func(*lease.HoldCountLedger){read, read, read}, true},
+		"a write, a read":  {[]func(*lease.HoldCountLedger){write, read}, false},
+		"a read, a write":  {[]func(*lease.HoldCountLedger){read, write}, false},
+		"a read in doubt":  {[]func(*lease.HoldCountLedger){request(lease.Shared, (*lease.HoldCountLedger).RecordMaybeApplied)}, false},
+		"a late reply":     {[]func(*lease.HoldCountLedger){read, (*lease.HoldCountLedger).AdvanceEpoch}, false},
+		"reads after that": {[]func(*lease.HoldCountLedger){(*lease.HoldCountLedger).AdvanceEpoch, read, read}, false},
 	} {
-		var r lease.Ledger
+		var r lease.HoldCountLedger
 		write(&r)
 		for range 254 { // the count of requests reaches its limit during the renewal
 			read(&r)
@@ -318,8 +318,8 @@ func TestRenewalCountsForAModeThatOnlyConfirmedRequestsForTheOtherHaveOverlapped
 		for _, step := range c.overlap {
 			step(&r)
 		}
-		require.False(t, r.RenewedMode(lease.Shared, epoch, clock.Instant(time.Minute)), name)
-		require.Equal(t, c.counts, r.RenewedMode(lease.Exclusive, epoch, clock.Instant(time.Minute)), name)
+		require.False(t, r.RecordRenewalOfMode(lease.Shared, epoch, clock.Instant(time.Minute)), name)
+		require.Equal(t, c.counts, r.RecordRenewalOfMode(lease.Exclusive, epoch, clock.Instant(time.Minute)), name)
 		require.Equal(t, c.counts, r.ValidUntil(lease.Exclusive) == clock.Instant(time.Minute), name)
 		require.Equal(t, clock.Instant(time.Second), r.ValidUntil(lease.Shared), name)
 	}

@@ -8,8 +8,8 @@ import (
 
 // Each acquisition pays for this once.
 func BenchmarkNoteCallers(b *testing.B) {
-	var links lifetime.Links
-	lock := func() { links.NoteCallers(2) }
+	var links lifetime.HoldTracker
+	lock := func() { links.SetSiteFromCallers(2) }
 	b.ReportAllocs()
 	for b.Loop() {
 		func() { lock() }()

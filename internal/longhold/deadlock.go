@@ -12,8 +12,8 @@ import (
 
 // round is what one round of the recorder tells the waiting calls.
 type round struct {
-	oldSites []*lifetime.Site // of the holds that may be older than a wait of stuckAfter
-	over     chan struct{}    // closed by the next round
+	oldSites []*lifetime.CallSite // of the holds that may be older than a wait of stuckAfter
+	over     chan struct{}        // closed by the next round
 }
 
 // NoteWait records that a call with ctx is still waiting for l, and must run on that call's
@@ -28,7 +28,7 @@ func (r *Recorder) NoteWait(ctx context.Context, l Contended, waited time.Durati
 	}
 	// The stack reveals the hold if the call was given the original context by mistake.
 	stack := lifetime.UserStack()
-	if !hasLiveHold(ctx) && !slices.ContainsFunc(latest.oldSites, stack.RunsUnder) {
+	if !hasLiveHold(ctx) && !slices.ContainsFunc(latest.oldSites, stack.MayHoldLockFrom) {
 		return nil
 	}
 	s, d, key := stuckDetectorOf(l)
@@ -36,13 +36,13 @@ func (r *Recorder) NoteWait(ctx context.Context, l Contended, waited time.Durati
 	defer d.mu.Unlock()
 	if candidate := d.addLocked(s, l, key); candidate != nil {
 		candidate.last = s.Now()
-		candidate.nestedWait = nestedWait{stack.Code(), candidate.last.Add(2 * recordInterval)}
+		candidate.nestedWait = nestedWait{stack.DescribeInnermostFrames(), candidate.last.Add(2 * recordInterval)}
 	}
 	return latest.over
 }
 
 func hasLiveHold(ctx context.Context) bool {
-	for lock, owner := range ownership.HeldLocks(ctx) {
+	for lock, owner := range ownership.LocksOfEnclosingHolds(ctx) {
 		if lock.HeldBy(owner) {
 			return true
 		}

@@ -46,7 +46,7 @@ type keyState struct {
 
 // recordWrite describes one SET of a record. The zero value stands for a deletion.
 type recordWrite struct {
-	site    *lifetime.Site
+	site    *lifetime.CallSite
 	since   clock.Instant
 	expires clock.Instant
 	master  *topology.Node // a later master may lack the write
@@ -72,7 +72,7 @@ type changeBatch struct {
 // keyStateOf returns the state of the key for the record of h, and creates that state if needed.
 func (r *Recorder) keyStateOf(h session.Hold) *keyState {
 	resource, _ := h.Resource()
-	key := luacall.RecordKey(resource.Key, h.Holder())
+	key := luacall.RecordKey(resource.Key, h.HolderID())
 	if r.records[key] == nil {
 		r.records[key] = &keyState{key: key}
 	}
@@ -158,14 +158,14 @@ func (r *Recorder) commandFor(c *recordChange) luacall.Call[string] {
 		return luacall.DeleteRecord(c.record.key)
 	}
 	now, site := r.session.Now(), c.write.site
-	stored := luacall.Record{Age: now.Sub(c.write.since), Process: r.process, Code: site.Code, LastsOnPurpose: site.Use.LastsOnPurpose()}
+	stored := luacall.Record{Age: now.Sub(c.write.since), Process: r.process, Code: site.Location, LastsOnPurpose: site.Purpose.IsMeantToLastLong()}
 	return luacall.SetRecord(c.record.key, stored, max(c.write.expires.Sub(now), time.Millisecond))
 }
 
 // isFinal reports whether the server has applied a request, or has refused it for a lasting reason,
 // such as an ACL rule. Any other request is repeated in the next round, also at a full memory.
 func isFinal(err error) bool {
-	r := reply.Of(err)
+	r := reply.FromError(err)
 	return err == nil || r.IsReply() && !r.MayBeTemporary() && !reqerr.Retryable(err) && !topology.Unsettled(err)
 }
 
@@ -180,13 +180,13 @@ func (r *Recorder) finishBatch(b *changeBatch) {
 		switch {
 		case isFinal(c.err):
 			rec.lastAnswered = c.write
-		case !reqerr.RanNothing(c.err):
+		case !reqerr.CertainlyHadNoEffect(c.err):
 			rec.lastAnswered = recordWrite{} // the key has the old or the new state
 		}
 		switch {
 		case c.deletes() && isFinal(c.err):
 			rec.keyGoneAt = 0
-		case c.err == nil || !isFinal(c.err) && !reqerr.RanNothing(c.err):
+		case c.err == nil || !isFinal(c.err) && !reqerr.CertainlyHadNoEffect(c.err):
 			rec.keyGoneAt = max(rec.keyGoneAt, c.write.expires)
 		}
 	}
@@ -196,8 +196,8 @@ func (r *Recorder) finishBatch(b *changeBatch) {
 // keeps its record, because that lock still keeps others out.
 func (r *Recorder) deleteAtClose() {
 	r.awaitBatches()
-	upkeep.VisitHolds(r.session, maps.Values(r.records), func(rec *keyState) {
-		if rec.hold != nil && rec.hold.LeftLocked() {
+	upkeep.ForEachUnderMutex(r.session, maps.Values(r.records), func(rec *keyState) {
+		if rec.hold != nil && rec.hold.LeftToExpireLocked() {
 			delete(r.records, rec.key)
 		}
 		rec.holdSnapshot = holdSnapshot{}
@@ -216,11 +216,12 @@ func (r *Recorder) awaitBatches() {
 	}
 }
 
-// runCommands sends commands with one key each, within one command timeout. Unlike session.CallAll,
-// it follows a key whose hash slot is moving, and still works while the client closes.
+// runCommands sends commands with one key each, within one command timeout. Unlike
+// session.RunScripts, it follows a key whose hash slot is moving, and still works while the client
+// closes.
 func runCommands(ctx context.Context, s *session.Session, calls []luacall.Call[string]) []luacall.Result[string] {
 	limit := session.WithTimeout(ctx, s.Timeouts.Command)
-	defer limit.End()
+	defer limit.Cancel()
 	results := topology.RunAll(limit, s.Servers, calls)
 	for i := range results {
 		result := &results[i]
@@ -228,7 +229,7 @@ func runCommands(ctx context.Context, s *session.Session, calls []luacall.Call[s
 			result.Value, result.Err = topology.Run(limit, s.Servers, calls[i])
 		}
 		if result.Err != nil {
-			result.Err = reqerr.FailedRequest(result.Err)
+			result.Err = reqerr.MarkFailedRequest(result.Err)
 		}
 	}
 	return results

@@ -18,7 +18,7 @@ const stuckAfter = 30 * time.Second
 // calls noteLocked for the lasting holds, and then endRound. The members of a multi-lock count as
 // one hold.
 type lateWork struct {
-	previous, current map[*lifetime.Links]lateWorkState
+	previous, current map[*lifetime.HoldTracker]lateWorkState
 }
 
 type lateWorkState struct {
@@ -27,8 +27,8 @@ type lateWorkState struct {
 }
 
 func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
-	links := seen.hold.Links().Outermost()
-	if seen.site.Use == lifetime.ForManualUnlock || links.WorkErr() == nil {
+	links := seen.hold.Tracker().OutermostHold()
+	if seen.site.Purpose == lifetime.ForManualUnlock || links.WorkContextErr() == nil {
 		return
 	}
 	if _, noted := w.current[links]; noted {
@@ -43,11 +43,11 @@ func (w *lateWork) noteLocked(seen holdSnapshot, now clock.Instant) {
 		resource, _ := seen.hold.Resource()
 		resource.Session.Events.WarnOfMany("more functions are still holding locks after their contexts have ended",
 			"a function keeps its lock long after its context has ended; a goroutine dump of this process will show where it is stuck",
-			"lock", resource.Name, "owner", seen.hold.Holder(), "held", now.Sub(seen.since).Round(time.Second),
-			"code", seen.site.Code, "error", links.WorkErr(), "next", inspectCommand(resource))
+			"lock", resource.Name, "owner", seen.hold.HolderID(), "held", now.Sub(seen.since).Round(time.Second),
+			"code", seen.site.Location, "error", links.WorkContextErr(), "next", inspectCommand(resource))
 	}
 	if w.current == nil {
-		w.current = make(map[*lifetime.Links]lateWorkState)
+		w.current = make(map[*lifetime.HoldTracker]lateWorkState)
 	}
 	w.current[links] = late
 }

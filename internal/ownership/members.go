@@ -10,25 +10,25 @@ import (
 type MemberOwners struct {
 	// ownersByLock is keyed by Lock.Identity. Without this index, the re-entry of a multi-lock would
 	// compare each of thousands of members with all others.
-	byName map[any][]lockOwner
-	ended  atomic.Bool
+	ownersByLock       map[any][]lockAndOwner
+	multiLockHoldEnded atomic.Bool
 }
 
 // AddMember records o as the owner of one member. The record applies only while o holds that lock.
-func (m *MemberOwners) Add(lock Lock, o Owner) {
-	if m.byName == nil {
-		m.byName = make(map[any][]lockOwner)
+func (m *MemberOwners) AddMember(lock Lock, o Owner) {
+	if m.ownersByLock == nil {
+		m.ownersByLock = make(map[any][]lockAndOwner)
 	}
 	id := lock.Identity()
-	m.byName[id] = append(m.byName[id], lockOwner{lock, o})
+	m.ownersByLock[id] = append(m.ownersByLock[id], lockAndOwner{lock, o})
 }
 
 // AddFromHoldContext adds the locks and owners that are named in the context of a member's hold. It
 // skips the holds that the multi-lock's caller already had.
-func (m *MemberOwners) AddFromContext(hold context.Context) {
-	for b := bindingOf(hold); b != nil && !b.isDefault; b = b.outer {
-		for held := range b.lockOwners {
-			m.Add(held.lock, held.owner)
+func (m *MemberOwners) AddFromHoldContext(hold context.Context) {
+	for b := innermostBinding(hold); b != nil && !b.isDefault; b = b.parent {
+		for held := range b.locksAndOwners {
+			m.AddMember(held.lock, held.owner)
 		}
 	}
 }
@@ -36,19 +36,19 @@ func (m *MemberOwners) AddFromContext(hold context.Context) {
 // ForbidReentry keeps later calls from re-entering the members through m. A multi-lock releases its
 // members one by one, so some are still held for a while. Re-entering such a member would keep its
 // owner alive for other calls with the same context.
-func (m *MemberOwners) End() { m.ended.Store(true) }
+func (m *MemberOwners) ForbidReentry() { m.multiLockHoldEnded.Store(true) }
 
 // WithMemberOwners returns a child of ctx that names each member's owner for that member's lock.
 // Nothing may be added to m afterwards.
 func WithMemberOwners(ctx context.Context, m *MemberOwners) context.Context {
-	return withBinding(ctx, ownerBinding{members: m})
+	return withBinding(ctx, ownerBinding{memberOwners: m})
 }
 
 // currentHolderOf returns the owner in m that holds the lock now. holds is false if there is none.
-func (m *MemberOwners) holderOf(lock Lock) (o Owner, holds bool) {
-	if !m.ended.Load() {
-		for _, held := range m.byName[lock.Identity()] {
-			if held.canReenter(lock) {
+func (m *MemberOwners) currentHolderOf(lock Lock) (o Owner, holds bool) {
+	if !m.multiLockHoldEnded.Load() {
+		for _, held := range m.ownersByLock[lock.Identity()] {
+			if held.holdsOverlappingLock(lock) {
 				return held.owner, true
 			}
 		}

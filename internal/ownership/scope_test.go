@@ -32,12 +32,12 @@ func TestScopeAppliesToItsDescendantsUntilTheyLeave(t *testing.T) {
 	t.Parallel()
 	outside := t.Context()
 	require.NoError(t, ownership.NewLockErr(outside))
-	require.Nil(t, ownership.UnitOf(outside))
+	require.Nil(t, ownership.UnitOfWork(outside))
 	require.Same(t, outside, ownership.LeaveScope(outside))
 
 	inside := context.WithoutCancel(ownership.WithScope(outside, closedScope{}))
 	require.ErrorIs(t, ownership.NewLockErr(inside), io.ErrClosedPipe)
-	require.Equal(t, "unit", ownership.UnitOf(inside))
+	require.Equal(t, "unit", ownership.UnitOfWork(inside))
 	require.NoError(t, ownership.NewLockErr(ownership.LeaveScope(inside)))
 	require.ErrorIs(t, ownership.NewLockErr(inside), io.ErrClosedPipe)
 }

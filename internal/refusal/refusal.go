@@ -37,8 +37,8 @@ const (
 // Is reports whether err is an error reply that may mean that the server lacks or forbids a
 // command. A reply that names a passing state, such as LOADING, is no refusal.
 func Is(err error) bool {
-	r := reply.Of(err)
-	return r.IsReply() && !r.Temporary()
+	r := reply.FromError(err)
+	return r.IsReply() && !r.IsKnownTemporary()
 }
 
 // Streak holds the consecutive refusals of one command at one server. The zero value has no
@@ -116,7 +116,7 @@ func (s *Streak) HasLasted(d time.Duration) bool {
 // error says so, or the refusals have lasted for MaxPause. Any other refusal may be a passing
 // failure of a proxy, and is no reason to give up a command that has worked.
 func (s *Streak) Certain(err error) bool {
-	return reply.Of(err).CommandRefused() || s.HasLasted(MaxPause)
+	return reply.FromError(err).CommandRefused() || s.HasLasted(MaxPause)
 }
 
 // NextProbe returns the time until the next probe, which is negative if that time has passed.

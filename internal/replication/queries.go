@@ -158,8 +158,9 @@ func (q *querier) sendOnce(address string) (more bool) {
 	if s.inFlight != nil {
 		s.sent = time.Now()
 	}
-	// After a timeout, further queries fail immediately with ErrSilent. Such a server is still slow.
-	s.slow = time.Since(sent) >= q.slowAfter || conn.IsTimeout(err) || errors.Is(err, conn.ErrSilent)
+	// After a timeout, further queries fail immediately with ErrServerSilent. Such a server is still
+	// slow.
+	s.slow = time.Since(sent) >= q.slowAfter || conn.IsTimeout(err) || errors.Is(err, conn.ErrServerSilent)
 	s.failed = err != nil
 	q.servers[address] = s
 	return s.inFlight != nil

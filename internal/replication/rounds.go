@@ -67,7 +67,7 @@ func (m *Master) startRoundsLocked() {
 	m.work.Go(func() {
 		for again := true; again; {
 			m.runRound()
-			live := conn.Sleep(m.server.Life(), roundPause)
+			live := conn.Sleep(m.server.LifetimeCtx(), roundPause)
 			m.mu.Lock()
 			again = live && m.rounds.changed != nil
 			m.rounds.running = again
@@ -122,9 +122,9 @@ func (m *Master) beginRound() (waits []<-chan struct{}, pollVoters func() poll) 
 	switch {
 	case newCutoff:
 		r.cutoffRoundBegan = time.Now()
-		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, firstVoteWait(&m.cfg)) }
+		return waits, func() poll { return m.poller.pollAll(m.server.LifetimeCtx(), membership, firstVoteWait(&m.cfg)) }
 	case r.renewal.round == t.roundsBegun:
-		return waits, func() poll { return m.poller.pollAll(m.server.Life(), membership, replyWait(&m.cfg)) }
+		return waits, func() poll { return m.poller.pollAll(m.server.LifetimeCtx(), membership, replyWait(&m.cfg)) }
 	default:
 		m.readVotesLocked()
 		unusable := t.votersToRequery(time.Now(), later(t.cutoff.since, r.renewal.since))
@@ -157,7 +157,7 @@ func (m *Master) queryReplicasLocked(newCutoff bool) (waits []<-chan struct{}) {
 // queryReplica asks one replica for its role, and passes the reply to the tracker.
 func (m *Master) queryReplica(address string) error {
 	sent := time.Now()
-	role, err := m.deployment.AskReplica(m.server.Life(), address)
+	role, err := m.deployment.AskReplica(m.server.LifetimeCtx(), address)
 	if err != nil {
 		return err
 	}

@@ -80,11 +80,11 @@ func dummyWrite(b rueidis.Builder, key string) rueidis.Completed {
 // it picks a key in another slot of this master. After MOVED, it adds ASKING, so that a node that
 // is still importing its first slots accepts the write.
 func (m *Master) redirectDummyWrite(job *commit) bool {
-	if job.dummy == "" || reply.Of(job.err).Address() == "" {
+	if job.dummy == "" || reply.FromError(job.err).RedirectAddress() == "" {
 		return false
 	}
 	moving := config.Slot(job.dummy)
-	if job.asking = reply.Of(job.err).Kind == reply.Moved; job.asking {
+	if job.asking = reply.FromError(job.err).Kind == reply.Moved; job.asking {
 		return true
 	}
 	names := m.deployment.UnusedNames()

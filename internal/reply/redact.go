@@ -8,16 +8,16 @@ import (
 
 // minQuotedPasswordBytes is how many leading bytes of a password a reply must contain to count as
 // quoting the password. Servers shorten long arguments, such as tokens.
-const echoPrefix = 10
+const minQuotedPasswordBytes = 10
 
 var (
 	// unknownLoginCommandPattern matches Redis's error for an unknown AUTH or HELLO, up to where it
 	// quotes the arguments.
-	unknownLogin = regexp.MustCompile(`(?i)^.*?(auth|hello).*?with args beginning with: `)
+	unknownLoginCommandPattern = regexp.MustCompile(`(?i)^.*?(auth|hello).*?with args beginning with: `)
 	// passwordFreeReplyPattern matches the replies of Redis that never quote a password. Such a reply
 	// can contain the password by chance, if that is "password" or the user's name. Redacting it would
 	// hide the cause and reveal the password.
-	noEcho = regexp.MustCompile(`^(WRONGPASS invalid username-password pair or user is disabled|AUTH <password> called without|` +
+	passwordFreeReplyPattern = regexp.MustCompile(`^(WRONGPASS invalid username-password pair or user is disabled|AUTH <password> called without|` +
 		`NOPERM .* has no permissions to|DENIED .* in protected mode)`)
 )
 
@@ -29,9 +29,9 @@ func (e *RedactedError) Error() string { return e.reply.Text }
 
 // RedactPassword removes a password that the server has quoted in the error of a login. [FromError]
 // gives the result the same Kind. An error that quotes no password is returned unchanged.
-func Redact(err error, password string) error {
-	r := Of(err)
-	text := RedactText(r.Text, password)
+func RedactPassword(err error, password string) error {
+	r := FromError(err)
+	text := RedactPasswordInText(r.Text, password)
 	if text == r.Text {
 		return err
 	}
@@ -41,15 +41,15 @@ func Redact(err error, password string) error {
 
 // RedactPasswordInText cuts off a server's reply where it begins to quote the password. The end of
 // the quotation is unknown, because servers escape and shorten what they quote.
-func RedactText(text, password string) string {
-	if password == "" || noEcho.MatchString(text) {
+func RedactPasswordInText(text, password string) string {
+	if password == "" || passwordFreeReplyPattern.MatchString(text) {
 		return text
 	}
-	if before := unknownLogin.FindString(text); before != "" {
+	if before := unknownLoginCommandPattern.FindString(text); before != "" {
 		return before + "[redacted]"
 	}
 	for i := range len(text) {
-		if echoesAt(text, i, password) {
+		if passwordBeginsAt(text, i, password) {
 			return text[:i] + "[redacted]"
 		}
 	}
@@ -58,13 +58,13 @@ func RedactText(text, password string) string {
 
 // passwordBeginsAt reports whether the password begins at text[i]. A short password must be a whole
 // word: hiding "pass" in "invalid username-password pair" would give the password away.
-func echoesAt(text string, i int, password string) bool {
-	if len(password) >= echoPrefix {
-		return strings.HasPrefix(text[i:], password[:echoPrefix])
+func passwordBeginsAt(text string, i int, password string) bool {
+	if len(password) >= minQuotedPasswordBytes {
+		return strings.HasPrefix(text[i:], password[:minQuotedPasswordBytes])
 	}
-	return strings.HasPrefix(text[i:], password) && !inWord(text, i-1) && !inWord(text, i+len(password))
+	return strings.HasPrefix(text[i:], password) && !isWordCharAt(text, i-1) && !isWordCharAt(text, i+len(password))
 }
 
-func inWord(text string, i int) bool {
+func isWordCharAt(text string, i int) bool {
 	return i >= 0 && i < len(text) && (text[i] == '-' || unicode.IsLetter(rune(text[i])))
 }

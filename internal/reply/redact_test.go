@@ -26,6 +26,6 @@ func TestOnlyAnEchoIsRedacted(t *testing.T) {
 		{denied, "password", denied},
 		{noRight, "redis", noRight},
 	} {
-		require.Equal(t, c.want, RedactText(c.text, c.password))
+		require.Equal(t, c.want, RedactPasswordInText(c.text, c.password))
 	}
 }

@@ -23,7 +23,7 @@ func TestAReplySaysWhetherTheCommandRanAndWhetherTryingAgainHelps(t *testing.T) 
 		script + "@user_script: 1: -OOM command not allowed": {OutOfMemory, true, false},
 		script + "@user_script: 1: -READONLY You can't":      {ReadOnly, true, true},
 		script + "WRONGTYPE Operation against a key":         {WrongType, true, false},
-		"WRONGTYPE the hash is a read/write lock":            {OtherKind, true, false},
+		"WRONGTYPE the hash is a read/write lock":            {OtherLockKind, true, false},
 		"UNBLOCKED force unblock from blocking operation":    {Demoted, false, true},
 		"NOPERM this user has no permissions to run":         {Forbidden, false, false},
 		"ACL failure in script: No permissions to access":    {Forbidden, false, false},
@@ -33,7 +33,7 @@ func TestAReplySaysWhetherTheCommandRanAndWhetherTryingAgainHelps(t *testing.T) 
 	} {
 		got := Parse(text)
 		require.Equal(t, want.kind, got.Kind, text)
-		require.Equal(t, want.nothing, got.RanNothing(), text)
+		require.Equal(t, want.nothing, got.CertainlyHadNoEffect(), text)
 		require.Equal(t, want.retryable, got.Retryable(), text)
 	}
 }
@@ -47,7 +47,7 @@ func TestARedirectNamesTheAddress(t *testing.T) {
 		"MOVED":                    "",
 		"TRYAGAIN 1 127.0.0.1:7":   "",
 	} {
-		require.Equal(t, want, Parse(text).Address(), text)
+		require.Equal(t, want, Parse(text).RedirectAddress(), text)
 	}
 }
 
@@ -56,9 +56,9 @@ func TestOnlyAServersErrorIsAReply(t *testing.T) {
 	c := s.Client(t)
 	s.Do(t, "SET", "key", "text")
 	refused := c.Do(t.Context(), c.B().Hget().Key("key").Field("f").Build()).Error()
-	require.Equal(t, WrongType, Of(fmt.Errorf("read the lock: %w", refused)).Kind)
+	require.Equal(t, WrongType, FromError(fmt.Errorf("read the lock: %w", refused)).Kind)
 	for _, err := range []error{nil, rueidis.ErrClosing, c.Do(t.Context(), c.B().Get().Key("none").Build()).Error()} {
-		require.False(t, Of(err).IsReply(), err)
+		require.False(t, FromError(err).IsReply(), err)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // callOutcomeErrors are the sentinel errors that describe the outcome of one particular call.
-var callSentinels = []error{
+var callOutcomeErrors = []error{
 	fault.ErrNotAcquired, fault.ErrNotHeld, fault.ErrLost, fault.ErrClosed, fault.ErrUnavailable, fault.ErrRefused,
 	fault.ErrNotReplicated, fault.ErrReentry, fault.ErrWrongType, fault.ErrBadName, fault.ErrPending, fault.ErrNotStarted,
 	fault.ErrUnreleased, fault.ErrBadTicket, fault.ErrTicketSpent, fault.ErrExceedsTotal, fault.ErrWaitExpired,
@@ -28,12 +28,12 @@ var callSentinels = []error{
 //
 // clientClosing is true if the call's own client accepts no more calls. A cause of ErrClosed then
 // applies to this call too, and the result matches it.
-func EndOf(ctx context.Context, clientClosing bool) error {
+func ContextErrWithCause(ctx context.Context, clientClosing bool) error {
 	err, cause := ctx.Err(), context.Cause(ctx)
 	if cause == nil || errors.Is(cause, err) {
 		return err
 	}
-	err = fmt.Errorf("%w: %w", err, &foreignCause{cause})
+	err = fmt.Errorf("%w: %w", err, &contextCauseError{cause})
 	if clientClosing && errors.Is(cause, fault.ErrClosed) {
 		return fault.Marked(err, fault.ErrClosed)
 	}
@@ -42,17 +42,17 @@ func EndOf(ctx context.Context, clientClosing bool) error {
 
 // contextCauseError wraps the cause of a caller's context, which may be the error of another call.
 // It has no Unwrap, so that errors.Is finds none of callOutcomeErrors in the cause.
-type foreignCause struct{ cause error }
+type contextCauseError struct{ cause error }
 
-func (e *foreignCause) Error() string { return e.cause.Error() }
+func (e *contextCauseError) Error() string { return e.cause.Error() }
 
-func (e *foreignCause) Is(target error) bool {
-	return !slices.Contains(callSentinels, target) && errors.Is(e.cause, target)
+func (e *contextCauseError) Is(target error) bool {
+	return !slices.Contains(callOutcomeErrors, target) && errors.Is(e.cause, target)
 }
 
 // As is like errors.As on the cause, but hides the error types that would be mistaken for a
 // server's response to the current call.
-func (e *foreignCause) As(target any) bool {
+func (e *contextCauseError) As(target any) bool {
 	switch target.(type) {
 	case **requestError, **unavailableError, **rueidis.RedisError, **reply.RedactedError, **pubsub.RefusedError,
 		**replication.NotReplicatedError, **conn.NotSentError, **conn.UnansweredError:

@@ -21,8 +21,8 @@ import (
 func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 	t.Parallel()
 	for name, sibling := range map[string]error{
-		"failed":      reqerr.FailedRequest(io.EOF),
-		"unanswered":  reqerr.Describe(reqerr.FailedRequest(context.DeadlineExceeded)),
+		"failed":      reqerr.MarkFailedRequest(io.EOF),
+		"unanswered":  reqerr.ToCallerError(reqerr.MarkFailedRequest(context.DeadlineExceeded)),
 		"unconfirmed": replication.ErrRefusalDoubted,
 		"not sent":    &conn.NotSentError{Err: io.EOF},
 		"no channel":  &pubsub.RefusedError{Err: io.EOF},
@@ -30,11 +30,11 @@ func TestCauseOfAContextIsNotTakenForTheCallsOwnRequest(t *testing.T) {
 		own := &fs.PathError{Op: "save", Err: sibling}
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(fmt.Errorf("order: %w", own))
-		err := reqerr.Describe(reqerr.EndOf(ctx, false))
+		err := reqerr.ToCallerError(reqerr.ContextErrWithCause(ctx, false))
 
 		assert.False(t, reqerr.IsFailedRequest(err), name)
-		assert.False(t, reqerr.Unanswered(err), name)
-		assert.False(t, reqerr.RanNothing(err), name)
+		assert.False(t, reqerr.DeadlineBeforeReply(err), name)
+		assert.False(t, reqerr.CertainlyHadNoEffect(err), name)
 		require.NotErrorIs(t, err, fault.ErrUnavailable, name)
 		var found *fs.PathError
 		require.ErrorAs(t, err, &found, name)

@@ -24,7 +24,7 @@ func (e *requestError) Error() string { return e.err.Error() }
 func (e *requestError) Unwrap() error { return e.err }
 
 // MarkFailedRequest marks err as the failure of one request to a server.
-func FailedRequest(err error) error { return &requestError{err} }
+func MarkFailedRequest(err error) error { return &requestError{err} }
 
 // IsFailedRequest reports whether err is the failure of a request, as opposed to the end of a call
 // that its caller has cancelled.
@@ -46,7 +46,7 @@ type unavailableError struct{ err error }
 func (e *unavailableError) Error() string {
 	text := e.err.Error()
 	if fault.IsEndOfContext(e.err) {
-		text = cmp.Or(conn.UnansweredDialStep(e.err), ErrNoAnswer).Error()
+		text = cmp.Or(conn.DNSOrTLSTimeoutOf(e.err), ErrNoAnswer).Error()
 	}
 	return fault.ErrUnavailable.Error() + ": " + text
 }
@@ -58,13 +58,13 @@ func (e *unavailableError) Is(target error) bool {
 // isPermanentRefusal reports whether the server will return the same error until somebody changes
 // the program or the server's settings.
 func isPermanentRefusal(err error) bool {
-	r := reply.Of(err)
-	return r.IsReply() && !r.MayBeTemporary() && !conn.LoginMayChange(err) || conn.IsUnsafe(err)
+	r := reply.FromError(err)
+	return r.IsReply() && !r.MayBeTemporary() && !conn.IsRetryableLoginRefusal(err) || conn.IsUnsafeServer(err)
 }
 
 // MarkIfPermanentRefusal makes a permanent refusal during Open match ErrUnavailable and ErrRefused.
 // It returns other errors unchanged.
-func DescribeOpenError(err error) error {
+func MarkIfPermanentRefusal(err error) error {
 	if isPermanentRefusal(err) {
 		return fault.Marked(err, &unavailableError{err})
 	}
@@ -73,13 +73,13 @@ func DescribeOpenError(err error) error {
 
 func (e *unavailableError) Unwrap() error {
 	if fault.IsEndOfContext(e.err) {
-		return conn.UnansweredDialStep(e.err)
+		return conn.DNSOrTLSTimeoutOf(e.err)
 	}
 	return e.err
 }
 
 // DeadlineBeforeReply reports whether err says that a request's context ended before the reply.
-func Unanswered(err error) bool {
+func DeadlineBeforeReply(err error) bool {
 	failed, ok := errors.AsType[*unavailableError](err)
 	return ok && fault.IsEndOfContext(failed.err)
 }
@@ -91,30 +91,30 @@ func RequestTimedOut(err error) bool {
 }
 
 // AdviceChooseAnotherName is the advice for a name whose key holds other data.
-const ChooseAnotherName = "choose a different name"
+const AdviceChooseAnotherName = "choose a different name"
 
 // AdviceUseSameLockKind is the advice for a name whose key holds a lock of another kind. It
 // suggests that kind first, because a lock with another name would not exclude that lock's users.
-const UseSameKind = "the name is in use by a different kind of lock; use the same kind to share that lock, or, for unrelated work, " +
-	ChooseAnotherName
+const AdviceUseSameLockKind = "the name is in use by a different kind of lock; use the same kind to share that lock, or, for unrelated work, " +
+	AdviceChooseAnotherName
 
 // ToCallerError turns the error of a request into the error for the caller. It adds the sentinel
 // that callers test for, and advice where there is any.
-func Describe(err error) error {
+func ToCallerError(err error) error {
 	if err == nil {
 		return nil
 	}
 	if errors.Is(err, rueidis.ErrClosing) || errors.Is(err, pubsub.ErrClosed) {
 		return fault.ErrClosed
 	}
-	switch r := reply.Of(err); r.Kind {
-	case reply.OtherKind:
-		if r.MayBeData() {
-			return fmt.Errorf("%w: %w; "+ChooseAnotherName, fault.ErrWrongType, err)
+	switch r := reply.FromError(err); r.Kind {
+	case reply.OtherLockKind:
+		if r.FoundNonLockHash() {
+			return fmt.Errorf("%w: %w; "+AdviceChooseAnotherName, fault.ErrWrongType, err)
 		}
-		return fmt.Errorf("%w: %w; "+UseSameKind, fault.ErrWrongType, err)
+		return fmt.Errorf("%w: %w; "+AdviceUseSameLockKind, fault.ErrWrongType, err)
 	case reply.WrongType:
-		return fmt.Errorf("%w: the key exists and holds other data (check it with TYPE): %w; "+ChooseAnotherName,
+		return fmt.Errorf("%w: the key exists and holds other data (check it with TYPE): %w; "+AdviceChooseAnotherName,
 			fault.ErrWrongType, fault.Reworded(r.WrongTypeText(), err))
 	case reply.GroupReentry:
 		return fmt.Errorf("%w: %w", fault.ErrReentry, err) // package grouped says which value
@@ -130,7 +130,7 @@ func Describe(err error) error {
 	case !errors.As(err, &request):
 		return err
 	}
-	switch reply.Of(err).Kind {
+	switch reply.FromError(err).Kind {
 	case reply.Forbidden:
 		return &unavailableError{fmt.Errorf("the server's ACL denied the request; "+
 			"grant access to the lock's key, the keys redisson_*, the channels &redisson_* and the commands in docs/operations.md, "+
@@ -151,8 +151,8 @@ func AddStringLockAdvice(err error) error {
 	if !errors.Is(err, fault.ErrWrongType) {
 		return err
 	}
-	switch r := reply.Of(err); {
-	case r.StringLock():
+	switch r := reply.FromError(err); {
+	case r.FoundStringWithTTL():
 		return fmt.Errorf("%w (this string may be a ShedLock or Spring Integration lock, which uses a different protocol and "+
 			"cannot be shared; for a redsync or redislock lock, see Config.WaitForStringLocks)", err)
 	case r.Kind == reply.WrongType: // only the plain lock's script looks for a string with a TTL
@@ -165,13 +165,15 @@ func AddStringLockAdvice(err error) error {
 // CertainlyHadNoEffect reports whether a failed request certainly had no effect. All other failed
 // requests are in doubt: a lost reply proves nothing, and a script that fails half-way has run its
 // first half.
-func RanNothing(err error) bool { return conn.NotSent(err) || reply.Of(err).RanNothing() }
+func CertainlyHadNoEffect(err error) bool {
+	return conn.IsNotSent(err) || reply.FromError(err).CertainlyHadNoEffect()
+}
 
 // KeyHoldsOtherData reports whether err means that the key holds other data or another kind of
 // lock. The owner then holds nothing there.
 func KeyHoldsOtherData(err error) bool {
-	kind := reply.Of(err).Kind
-	return kind == reply.WrongType || kind == reply.OtherKind
+	kind := reply.FromError(err).Kind
+	return kind == reply.WrongType || kind == reply.OtherLockKind
 }
 
 // Retryable reports whether the same request can succeed later. The result is false for a permanent
@@ -180,8 +182,8 @@ func Retryable(err error) bool {
 	if !IsFailedRequest(err) || errors.Is(err, rueidis.ErrClosing) {
 		return false
 	}
-	r := reply.Of(err)
-	return !r.IsReply() || r.Retryable() || conn.LoginMayChange(err)
+	r := reply.FromError(err)
+	return !r.IsReply() || r.Retryable() || conn.IsRetryableLoginRefusal(err)
 }
 
 // ConnectionBroke reports whether a request failed because an established connection broke, or
@@ -197,24 +199,24 @@ func ConnectionBroke(err error) bool {
 // JoinWithOutageErr combines the reason why a call has stopped with the outage that kept the call
 // from its lock. If the server did not answer until the wait limit, the result is not
 // ErrNotAcquired, because the lock may have been free.
-func WithOutage(stopReason, outageErr error) error {
+func JoinWithOutageErr(stopReason, outageErr error) error {
 	switch {
 	case stopReason == nil || outageErr == nil:
 		return stopReason
 	case errors.Is(stopReason, fault.ErrNotAcquired) && errors.Is(outageErr, fault.ErrWaitExpired):
-		return Describe(outageErr)
+		return ToCallerError(outageErr)
 	case errors.Is(stopReason, fault.ErrNotAcquired):
-		return fault.Marked(fmt.Errorf("the wait ended: %w", Describe(outageErr)), fault.ErrWaitExpired)
+		return fault.Marked(fmt.Errorf("the wait ended: %w", ToCallerError(outageErr)), fault.ErrWaitExpired)
 	default:
-		return fmt.Errorf("%w (previous error: %w)", stopReason, Describe(outageErr))
+		return fmt.Errorf("%w (previous error: %w)", stopReason, ToCallerError(outageErr))
 	}
 }
 
 // ErrGrantTooLate means that a grant arrived after its validity had already expired.
-var ErrLate error = &unavailableError{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
+var ErrGrantTooLate error = &unavailableError{errors.New("the server took too long to respond for the lease to be trusted; use a longer lease")}
 
 // WrapUnconfirmedRelease returns the caller's error for a failed release that may not have reached
 // the server.
-func UnconfirmedRelease(err error) error {
-	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", Describe(err))
+func WrapUnconfirmedRelease(err error) error {
+	return fmt.Errorf("the server did not confirm the release; retrying in the background: %w", ToCallerError(err))
 }

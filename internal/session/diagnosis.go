@@ -11,7 +11,7 @@ import (
 
 // IsMasterDown reports whether err means that the resource's master does not answer, or refuses
 // requests. A master whose replies arrive late is not down.
-func (r *Resource) IsDown(err error) bool {
+func (r *Resource) IsMasterDown(err error) bool {
 	if err == nil || errors.Is(err, fault.ErrNotAcquired) {
 		return false
 	}
@@ -20,22 +20,22 @@ func (r *Resource) IsDown(err error) bool {
 		return true
 	}
 	master := r.Session.Servers.Master(r.Key)
-	return master == nil || (master.Server.Current() == nil && !master.Server.HeardWithin(r.Session.Timeouts.Command))
+	return master == nil || (master.Server.SharedConnIfUsable() == nil && !master.Server.RepliedWithin(r.Session.Timeouts.Command))
 }
 
 // isLateReply reports whether err only says that a reply has not come in time. That includes
 // net.ErrClosed, which means that the client itself has closed the connection.
 func isLateReply(err error) bool {
-	return reqerr.RequestTimedOut(err) || errors.Is(err, reqerr.ErrNoAnswer) || errors.Is(err, conn.ErrSilent) ||
-		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrLate) || errors.Is(err, net.ErrClosed)
+	return reqerr.RequestTimedOut(err) || errors.Is(err, reqerr.ErrNoAnswer) || errors.Is(err, conn.ErrServerSilent) ||
+		errors.Is(err, errServerSlow) || errors.Is(err, reqerr.ErrGrantTooLate) || errors.Is(err, net.ErrClosed)
 }
 
 // IsMasterOverloaded reports whether calls have lately waited long for the credits of key's master.
-func (s *Session) Overloaded(key string) bool {
+func (s *Session) IsMasterOverloaded(key string) bool {
 	master := s.Servers.Master(key)
-	s.overloads.mu.Lock()
-	defer s.overloads.mu.Unlock()
-	return s.overloads.byMaster[master] != nil
+	s.overloadLog.mu.Lock()
+	defer s.overloadLog.mu.Unlock()
+	return s.overloadLog.overloadByMaster[master] != nil
 }
 
 // ExpectsNoSendDelay reports whether a request for the resource can probably be sent at once. That
@@ -46,5 +46,5 @@ func (r *Resource) ExpectsNoSendDelay() bool {
 		return false
 	}
 	master := s.Servers.Master(r.Key)
-	return master != nil && master.Window.Waiting() == 0 && !s.Overloaded(r.Key)
+	return master != nil && master.Window.Waiting() == 0 && !s.IsMasterOverloaded(r.Key)
 }

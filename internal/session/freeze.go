@@ -9,7 +9,7 @@ import (
 // for requests to time out. Serverless platforms freeze a process between two invocations. The
 // context of work is cancelled after a freeze, and when work has returned.
 func (s *Session) runDetectingFreeze(work func(context.Context)) (frozen bool) {
-	ctx, cancel := context.WithCancel(s.Life)
+	ctx, cancel := context.WithCancel(s.LifetimeCtx)
 	limit := min(s.Config.Timeout, s.Config.ConnectTimeout) / 3
 	result := make(chan bool)
 	last := s.Now()

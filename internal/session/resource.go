@@ -17,32 +17,32 @@ type Resource struct {
 	Name    string   // the name as the user gave it
 	Key     string   // the Redis key: Name after the configured name mapper was applied
 
-	invalid             error  // the error that every call returns; nil if the resource is valid
-	HashSlot            uint16 // the cluster hash slot of Key
-	clusterOnly         bool   // true if validationErr applies only when the servers are a cluster
-	warnsOfClusterError bool   // true to log a name that works here but would be invalid on a cluster
+	validationErr           error  // the error that every call returns; nil if the resource is valid
+	HashSlot                uint16 // the cluster hash slot of Key
+	invalidOnlyOnCluster    bool   // true if validationErr applies only when the servers are a cluster
+	warnsIfInvalidOnCluster bool   // true to log a name that works here but would be invalid on a cluster
 }
 
 // NamingOptions holds the options of NewResource, which differ between the kinds of resources.
-type Naming struct {
-	MapTwice bool // apply the name mapper twice; see config.Config.MapReadWriteTwice
-	Warn     bool // when not on a cluster, log the first name that a cluster would reject
+type NamingOptions struct {
+	ApplyNameMapperTwice   bool // apply the name mapper twice; see config.Config.MapReadWriteTwice
+	WarnIfInvalidOnCluster bool // when not on a cluster, log the first name that a cluster would reject
 }
 
 // NewResource maps name to its Redis key and validates it. If s is nil, every call on the resource
 // fails with fault.ErrClosed.
-func NewResource(s *Session, name string, naming Naming) Resource {
-	r := Resource{Session: s, Name: name, warnsOfClusterError: naming.Warn}
+func NewResource(s *Session, name string, naming NamingOptions) Resource {
+	r := Resource{Session: s, Name: name, warnsIfInvalidOnCluster: naming.WarnIfInvalidOnCluster}
 	if s == nil {
-		r.invalid = fmt.Errorf("%w: it was created without a client; pass the client returned by redlatch.Open", fault.ErrClosed)
+		r.validationErr = fmt.Errorf("%w: it was created without a client; pass the client returned by redlatch.Open", fault.ErrClosed)
 		return r
 	}
 	key, err := s.Config.MapName(name)
-	if err == nil && naming.MapTwice {
+	if err == nil && naming.ApplyNameMapperTwice {
 		key, err = s.Config.MapName(key)
 	}
 	if err != nil {
-		r.invalid = err
+		r.validationErr = err
 		return r
 	}
 	r.Key = key
@@ -56,50 +56,50 @@ func NewResource(s *Session, name string, naming Naming) Resource {
 func (r *Resource) Invalidate(err error) {
 	if err != nil {
 		r.Key = ""
-		r.invalid = err
-		r.clusterOnly = false
+		r.validationErr = err
+		r.invalidOnlyOnCluster = false
 	}
 }
 
 // InvalidateOnCluster is like Invalidate, but calls fail only if the servers turn out to be a
 // cluster. It does not replace an earlier error.
 func (r *Resource) InvalidateOnCluster(err error) {
-	if r.invalid == nil {
-		r.invalid = err
-		r.clusterOnly = true
+	if r.validationErr == nil {
+		r.validationErr = err
+		r.invalidOnlyOnCluster = true
 	}
 }
 
 // ValidationErr returns the error that makes the resource unusable on every topology, or nil. It
 // omits an error that applies only to a cluster.
-func (r *Resource) Invalid() error {
-	if r.clusterOnly {
+func (r *Resource) ValidationErr() error {
+	if r.invalidOnlyOnCluster {
 		return nil
 	}
-	return r.invalid
+	return r.validationErr
 }
 
 // AwaitUsable waits for the client's first connection, and returns nil if the name is valid on the
 // client's servers. Once the client is connected, it ignores ctx, because a release must run even
 // if its context is done.
-func (r *Resource) Usable(ctx context.Context, maxWait time.Duration) error {
-	if err := r.Invalid(); err != nil {
+func (r *Resource) AwaitUsable(ctx context.Context, maxWait time.Duration) error {
+	if err := r.ValidationErr(); err != nil {
 		return err
 	}
 	s := r.Session
-	if err := s.AwaitServers(ctx, maxWait); err != nil {
+	if err := s.AwaitConnected(ctx, maxWait); err != nil {
 		return err
 	}
-	if r.invalid == nil {
+	if r.validationErr == nil {
 		return nil
 	}
 	if s.Servers.Clustered() {
-		return r.invalid
+		return r.validationErr
 	}
-	if r.warnsOfClusterError {
-		s.unsafeNameWarning.Do(func() {
+	if r.warnsIfInvalidOnCluster {
+		s.clusterNameWarningOnce.Do(func() {
 			s.Log.Warn("a lock's name works on this server but would not work on a cluster; other such names are not logged",
-				"error", r.invalid)
+				"error", r.validationErr)
 		})
 	}
 	return nil
@@ -107,7 +107,7 @@ func (r *Resource) Usable(ctx context.Context, maxWait time.Duration) error {
 
 // CaptureEventContext returns the context to attach to a call's events. It lets observers take what
 // they need from ctx while the call is still running; see event.Queue.Capture.
-func (r *Resource) Capture(ctx context.Context) context.Context {
+func (r *Resource) CaptureEventContext(ctx context.Context) context.Context {
 	if r.Session == nil {
 		return ctx
 	}
@@ -115,20 +115,20 @@ func (r *Resource) Capture(ctx context.Context) context.Context {
 }
 
 // AwaitUsableUnlessDone is like AwaitUsable, but also fails if ctx is already done.
-func (r *Resource) Ready(ctx context.Context, maxWait time.Duration) error {
-	if r.Invalid() == nil && ctx.Err() != nil {
+func (r *Resource) AwaitUsableUnlessDone(ctx context.Context, maxWait time.Duration) error {
+	if r.ValidationErr() == nil && ctx.Err() != nil {
 		return r.Session.ContextErr(ctx)
 	}
-	return r.Usable(ctx, maxWait)
+	return r.AwaitUsable(ctx, maxWait)
 }
 
 // AwaitReadyToAcquire is like AwaitUsableUnlessDone, for an acquisition. If maxWait is 0 and the
 // client is not connected yet, it waits for a single connection attempt only.
-func (r *Resource) ReadyToAcquire(ctx context.Context, maxWait time.Duration) error {
-	if maxWait == 0 && r.Invalid() == nil && ctx.Err() == nil {
-		if err := r.Session.TryServers(ctx); err != nil {
+func (r *Resource) AwaitReadyToAcquire(ctx context.Context, maxWait time.Duration) error {
+	if maxWait == 0 && r.ValidationErr() == nil && ctx.Err() == nil {
+		if err := r.Session.AwaitOneConnectAttempt(ctx); err != nil {
 			return err
 		}
 	}
-	return r.Ready(ctx, maxWait)
+	return r.AwaitUsableUnlessDone(ctx, maxWait)
 }

@@ -12,11 +12,11 @@ import (
 const shortest = 15 * time.Millisecond
 
 // slowRounds returns a Rounds that has backed off to its longest delay.
-func slowRounds() *Rounds {
-	r := NewRounds()
-	<-r.Due.C
+func slowRounds() *BackoffTimer {
+	r := NewBackoffTimer()
+	<-r.NextTry.C
 	for range 20 {
-		r.ScheduleNext(false)
+		r.ScheduleNextTry(false)
 	}
 	return r
 }
@@ -24,17 +24,17 @@ func slowRounds() *Rounds {
 func TestServerThatCanNotSettleIsAskedLessAndLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := slowRounds(), time.Now()
-		<-r.Due.C
-		require.GreaterOrEqual(t, time.Since(began), maxRoundDelay/2)
-		require.LessOrEqual(t, time.Since(began), maxRoundDelay*3/2, "it may be back, and others wait for the lock")
+		<-r.NextTry.C
+		require.GreaterOrEqual(t, time.Since(began), maxBackoffDelay/2)
+		require.LessOrEqual(t, time.Since(began), maxBackoffDelay*3/2, "it may be back, and others wait for the lock")
 	})
 }
 
 func TestNewRequestInDoubtDoesNotWaitForThePaceOfOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := slowRounds(), time.Now()
-		r.Hurry()
-		<-r.Due.C
+		r.ResetForNewWork()
+		<-r.NextTry.C
 		require.LessOrEqual(t, time.Since(began), shortest)
 		require.Positive(t, time.Since(began), "not in a loop")
 	})
@@ -45,13 +45,13 @@ func TestStreamOfRequestsInDoubtDoesNotPostponeTheSettling(t *testing.T) {
 		r, began := slowRounds(), time.Now()
 		for {
 			select {
-			case <-r.Due.C:
+			case <-r.NextTry.C:
 				require.LessOrEqual(t, time.Since(began), shortest)
 				return
 			default:
 			}
 			require.LessOrEqual(t, time.Since(began), shortest)
-			r.Hurry()
+			r.ResetForNewWork()
 			time.Sleep(time.Millisecond)
 		}
 	})

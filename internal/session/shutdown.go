@@ -20,7 +20,7 @@ import (
 // CancelGrace later. The clean-up then continues in the background, and Close waits for it.
 func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	s.Mu.Lock()
-	s.advanceLocked(Draining, minClass)
+	s.advanceStateLocked(Draining, minClass)
 	s.Mu.Unlock()
 	defer s.beginToClose() // closes the session even if a method of the user's ctx panics
 
@@ -28,22 +28,22 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 	// deadline. Client.Shutdown uses all of its time.
 	_, hasDeadline := ctx.Deadline()
 	mayGiveUp := hasDeadline && minClass == ClassNested
-	var left Counts
+	var left ActivityCounts
 	drained := s.waitUntil(ctx, func() bool {
-		left = s.countsLocked()
-		return s.state == Closed || s.drainedLocked(left, mayGiveUp)
+		left = s.activityCountsLocked()
+		return s.state == Closed || s.isDrainedLocked(left, mayGiveUp)
 	})
-	gaveUp := left.InDoubt > 0 && !s.isClosed()
-	held := s.Holds() // list the holds for the error now, because closing cancels them
+	gaveUp := left.RequestsInDoubt > 0 && !s.isClosed()
+	held := s.LiveHolds() // list the holds for the error now, because closing cancels them
 	s.beginToClose()
 	cleanedUp := s.awaitCleanUp(ctx)
 	switch {
 	case !drained || (gaveUp && !cleanedUp):
 		return withLockNames(left.incompleteDrainError(s.ContextErr(ctx)), held)
-	case gaveUp && s.finalCounts.InDoubt > 0:
+	case gaveUp && s.countsAtShutdown.RequestsInDoubt > 0:
 		// Make the error match context.DeadlineExceeded although the deadline may not have passed.
 		// Programs test for that error to recognise an incomplete drain.
-		return s.finalCounts.incompleteDrainError(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
+		return s.countsAtShutdown.incompleteDrainError(fault.Marked(fault.ErrUnavailable, context.DeadlineExceeded))
 	default:
 		return nil
 	}
@@ -54,32 +54,32 @@ func (s *Session) Drain(ctx context.Context, minClass DrainClass) error {
 // Requests with an unknown outcome normally keep Drain waiting. With mayGiveUp, Drain ignores them
 // if a master stays unreachable and their writes will expire in Redis anyway. finishClosing still
 // gives these requests one command timeout.
-func (s *Session) drainedLocked(remaining Counts, mayGiveUp bool) bool {
+func (s *Session) isDrainedLocked(remaining ActivityCounts, mayGiveUp bool) bool {
 	if remaining.Holds+s.callsInFlight != 0 {
 		return false
 	}
-	if remaining.InDoubt == 0 {
+	if remaining.RequestsInDoubt == 0 {
 		return true
 	}
-	return mayGiveUp && remaining.InDoubt == remaining.Expiring && s.masterIsGoneLocked()
+	return mayGiveUp && remaining.RequestsInDoubt == remaining.ExpiringRequestsInDoubt && s.hasLongUnreachableMasterLocked()
 }
 
 // drainFailoverWait is how long Drain waits for a failover after a master has become unreachable.
-const failoverWait = 10 * time.Second
+const drainFailoverWait = 10 * time.Second
 
 // hasLongUnreachableMasterLocked reports whether Drain should stop waiting for an unreachable
 // master. The limit is one command timeout, and at least drainFailoverWait if a failover is
 // possible.
-func (s *Session) masterIsGoneLocked() bool {
+func (s *Session) hasLongUnreachableMasterLocked() bool {
 	threshold := s.Config.Timeout
 	if s.Servers != nil && s.Servers.MayFailOver() {
-		threshold = max(threshold, failoverWait)
+		threshold = max(threshold, drainFailoverWait)
 	}
-	return len(s.Outages.unreachable(threshold)) > 0
+	return len(s.OutageLog.unreachableMasters(threshold)) > 0
 }
 
 // incompleteDrainError wraps cause, and states how many holds and requests a drain has left.
-func (c Counts) incompleteDrainError(cause error) error {
+func (c ActivityCounts) incompleteDrainError(cause error) error {
 	count := func(n int, noun string) string {
 		if n != 1 {
 			noun += "s"
@@ -87,7 +87,7 @@ func (c Counts) incompleteDrainError(cause error) error {
 		return strconv.Itoa(n) + " " + noun
 	}
 	return fmt.Errorf("closed with %s and %s in doubt remaining; they will expire on their own unless Run has released them: %w",
-		count(c.Holds, "hold"), count(c.InDoubt, "request"), cause)
+		count(c.Holds, "hold"), count(c.RequestsInDoubt, "request"), cause)
 }
 
 // withLockNames adds the names of a few held locks to the error of a drain. The oldest holds come
@@ -142,32 +142,32 @@ func (s *Session) beginToClose() {
 	if s.state == Closed {
 		return
 	}
-	s.advanceLocked(Closed, drainClasses)
+	s.advanceStateLocked(Closed, numDrainClasses)
 	s.closedAt = s.Now()
-	for _, p := range s.parts {
+	for _, p := range s.subsystems {
 		p.EndHoldsLocked()
 	}
 	// Queue the clean-up last, so that it starts after the holders have been notified.
-	s.Mu.AfterUnlock(func() { go s.cleanUp() })
+	s.Mu.AfterUnlock(func() { go s.finishClosing() })
 }
 
 // finishClosing runs in three steps. First, functions that run under a hold get StopGrace to
 // return. Next, calls and releases in flight get one command timeout to undo their state in Redis,
 // such as a late grant or an entry in a fair queue. Finally, the goroutines and connections are
 // stopped.
-func (s *Session) cleanUp() {
+func (s *Session) finishClosing() {
 	defer close(s.cleanUpDone)
-	s.awaitWork()
-	ctx, cancel := context.WithTimeout(s.Life, s.Config.Timeout)
+	s.awaitFuncsUnderHolds()
+	ctx, cancel := context.WithTimeout(s.LifetimeCtx, s.Config.Timeout)
 	defer cancel()
-	s.waitUntil(ctx, func() bool { return s.callsInFlight+s.countsLocked().InDoubt == 0 })
+	s.waitUntil(ctx, func() bool { return s.callsInFlight+s.activityCountsLocked().RequestsInDoubt == 0 })
 	// Cancel under the mutex, so that GoLocked can't add a goroutine during the Wait below.
 	s.Mu.Lock()
-	s.finalCounts = s.countsLocked()
-	s.cancelLife()
+	s.countsAtShutdown = s.activityCountsLocked()
+	s.cancelLifetime()
 	s.Mu.Unlock()
-	s.workers.Wait()
-	s.stopEvents()
+	s.backgroundGoroutines.Wait()
+	s.stopEventQueue()
 	s.Events.AwaitEnd()
 	if s.Servers != nil {
 		s.Servers.Close()

@@ -29,9 +29,9 @@ func TestStoresDifferByEachSettingThatCanChooseTheData(t *testing.T) {
 	} {
 		cfg, err := cfg.WithDefaults()
 		require.NoError(t, err, name)
-		store := storeOf(&cfg, "first")
+		store := dataStoreIDOf(&cfg, "first")
 		require.Empty(t, seen[store], "%s has the same store", name)
 		seen[store] = name
-		require.Equal(t, cfg.Credentials == nil, store == storeOf(&cfg, "second"), "%s: a second client", name)
+		require.Equal(t, cfg.Credentials == nil, store == dataStoreIDOf(&cfg, "second"), "%s: a second client", name)
 	}
 }

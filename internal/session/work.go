@@ -15,7 +15,7 @@ const StopGrace = time.Second
 // only for these functions, because for any other hold an Unlock may never come. A multi-lock's
 // call can count too, because it releases its members when it fails.
 func (s *Session) CountWork(delta int) {
-	running := s.runningWork.Add(int64(delta))
+	running := s.funcsRunningUnderHolds.Add(int64(delta))
 	if running == 0 && s.isClosed() {
 		s.Mu.Lock()
 		defer s.Mu.Unlock()
@@ -26,12 +26,12 @@ func (s *Session) CountWork(delta int) {
 // InStopGraceLocked reports whether the session was closed less than StopGrace ago. During that
 // time an Unlock still releases its lock in Redis.
 func (s *Session) InStopGraceLocked() bool {
-	return s.Life.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
+	return s.LifetimeCtx.Err() == nil && s.Now() < s.closedAt.Add(StopGrace)
 }
 
 // awaitFuncsUnderHolds waits, for at most StopGrace, until the functions under holds have returned.
-func (s *Session) awaitWork() {
-	grace, cancel := context.WithTimeout(s.Life, StopGrace)
+func (s *Session) awaitFuncsUnderHolds() {
+	grace, cancel := context.WithTimeout(s.LifetimeCtx, StopGrace)
 	defer cancel()
-	s.waitUntil(grace, func() bool { return s.runningWork.Load() == 0 })
+	s.waitUntil(grace, func() bool { return s.funcsRunningUnderHolds.Load() == 0 })
 }

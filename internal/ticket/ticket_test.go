@@ -16,7 +16,7 @@ const stored = "rl1.AnBEZyEbDE9enTosjn9qW02_________1gAAAaMYXFAAb3JkZXI6MTAwMfEN
 
 var example = ticket.Ticket{
 	Kind: "fenced", Key: "order:1001", LeaseEnd: time.UnixMilli(1_800_000_000_000),
-	ID: uuid.MustParse("70446721-1b0c-4f5e-9d3a-2c8e7f6a5b4d"), Number: -1<<62 - 42,
+	ClientOrPermitID: uuid.MustParse("70446721-1b0c-4f5e-9d3a-2c8e7f6a5b4d"), ThreadOrPermitCount: -1<<62 - 42,
 }
 
 func TestFormatStays(t *testing.T) {
@@ -37,7 +37,7 @@ func TestEachWrongCharacterIsNoticed(t *testing.T) {
 
 func TestTicketNamesNoOwnerThatWorks(t *testing.T) {
 	forged := example
-	forged.Number = 7
+	forged.ThreadOrPermitCount = 7
 	_, err := ticket.Parse(forged.String())
 	require.ErrorIs(t, err, fault.ErrBadTicket)
 }

@@ -37,7 +37,7 @@ func allowedKeys[T any](t *Topology, call *luacall.Call[T]) []string {
 func resendWithoutAliveKey[T any](
 	t *Topology, call luacall.Call[T], result luacall.Result[T], resend func(luacall.Call[T]) (T, error),
 ) luacall.Result[T] {
-	if result.Err == nil || !reply.Of(result.Err).KeyForbidden() {
+	if result.Err == nil || !reply.FromError(result.Err).KeyForbidden() {
 		return result
 	}
 	keys, alive := luacall.WithoutAliveKey(call.Script, call.Keys)

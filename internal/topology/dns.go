@@ -110,7 +110,7 @@ func (m *addressMonitor) watchName() {
 func (t *Topology) hostsOf(ctx context.Context, name string) []netip.Addr {
 	ctx, cancel := context.WithTimeout(ctx, t.cfg.ConnectTimeout)
 	defer cancel()
-	found, err := conn.LookUp(ctx, name)
+	found, err := conn.LookUpHost(ctx, name)
 	if err != nil {
 		return nil
 	}

@@ -31,7 +31,7 @@ type flushWatch struct {
 // the client has asked on that connection already, or the servers can't announce flushes. It never
 // blocks.
 func (n *Node) WatchFlushes() {
-	if link := n.Server.Current(); link != nil && n.topology.flushSupport.Load() != flushesUnannounced {
+	if link := n.Server.SharedConnIfUsable(); link != nil && n.topology.flushSupport.Load() != flushesUnannounced {
 		n.requestFlushNotices(link)
 	}
 }
@@ -39,7 +39,7 @@ func (n *Node) WatchFlushes() {
 // AnnouncesFlushes reports whether the node's server has agreed to announce flushes on the current
 // shared connection.
 func (n *Node) AnnouncesFlushes() bool {
-	link := n.Server.Current()
+	link := n.Server.SharedConnIfUsable()
 	return link != nil && n.flushes.agreedOn.Load() == link
 }
 
@@ -59,14 +59,14 @@ func (t *Topology) startWatchingFlushes(ctx context.Context, n *Node, link *conn
 // that is closed when the request has ended. After a passing error such as BUSY, a probe leads to
 // the next request.
 func (n *Node) requestFlushNotices(link *conn.Conn) <-chan struct{} {
-	asking, finish := context.WithCancel(n.Server.Life())
+	asking, finish := context.WithCancel(n.Server.LifetimeCtx())
 	if n.flushes.givenUp() || n.flushes.askedOn.Swap(link) == link {
 		finish()
 		return asking.Done()
 	}
 	n.goUntilClose(func() {
 		err := link.WatchFlushes(asking)
-		if !reply.Of(err).Temporary() {
+		if !reply.FromError(err).IsKnownTemporary() {
 			n.noteFlushSupport(link, err)
 			finish()
 			return
@@ -74,7 +74,7 @@ func (n *Node) requestFlushNotices(link *conn.Conn) <-chan struct{} {
 		n.flushes.postponed.Store(true)
 		n.flushes.askedOn.CompareAndSwap(link, nil)
 		finish()
-		if conn.Sleep(n.Server.Life(), time.Second) {
+		if conn.Sleep(n.Server.LifetimeCtx(), time.Second) {
 			n.Server.RequestProbe()
 		}
 	})
@@ -90,7 +90,7 @@ func (n *Node) noteFlushSupport(link *conn.Conn, err error) {
 		if n.flushes.postponed.Swap(false) { // nobody has announced a flush during the delay
 			n.Server.NotePossibleFlush()
 		}
-	case n.Server.Life().Err() == nil:
+	case n.Server.LifetimeCtx().Err() == nil:
 		n.flushes.noteFailure()
 		t.flushSupport.CompareAndSwap(flushesUnknown, flushesUnannounced)
 		t.log.Debug("the server does not announce flushes", "server", n.address, "error", err)

@@ -66,11 +66,11 @@ func gather[T any](
 			timer.Reset(gracePeriod)
 		case <-ctx.Done():
 			for i, n := range nodes {
-				if err := n.Server.NotSent(ctx.Err()); !heard[i] && conn.UnansweredDialStep(err) != nil {
+				if err := n.Server.WrapNotSent(ctx.Err()); !heard[i] && conn.DNSOrTLSTimeoutOf(err) != nil {
 					failures[i] = err
 				}
 			}
-			return replies, errors.Join(errors.Join(failures...), conn.EndOf(ctx))
+			return replies, errors.Join(errors.Join(failures...), conn.ContextErrWithCause(ctx))
 		}
 	}
 	if len(replies) > 0 {

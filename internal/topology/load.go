@@ -36,7 +36,7 @@ func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.topology.cfg.Timeout)
 	defer cancel()
-	results, err := n.Server.QueryOnSynchronous(ctx, commands...)
+	results, err := n.Server.QueryOnSynchronousConn(ctx, commands...)
 	if err != nil || ctx.Err() != nil {
 		return r, false
 	}
@@ -49,7 +49,7 @@ func (n *Node) ReadLoad(ctx context.Context) (r layout.ScriptReading, known bool
 	text, err := results[0].ToString()
 	r.Total, known = layout.Info(text).ScriptTime()
 	if !known {
-		if !reply.Of(err).Temporary() {
+		if !reply.FromError(err).IsKnownTemporary() {
 			support.skipInfoUntil = time.Now().Add(loadRetryDelay)
 		}
 		return r, false

@@ -36,7 +36,7 @@ func (t *Topology) readMemory(ctx context.Context, n *Node) (layout.Info, error)
 // nothing to a master that has no connection now, or that has hidden its eviction policy before.
 // The result is then empty, as after an error.
 func (t *Topology) RereadMemory(ctx context.Context, n *Node) layout.Info {
-	if n.Server.Current() == nil || n.memory.givenUp() {
+	if n.Server.SharedConnIfUsable() == nil || n.memory.givenUp() {
 		return ""
 	}
 	info, _ := t.readMemory(ctx, n) // the next call asks again

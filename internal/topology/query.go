@@ -20,7 +20,7 @@ func (t *Topology) Ask(ctx context.Context, n *Node, commands ...[]string) ([]ru
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(conn.AsUrgent(ctx), t.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(conn.WithUrgentPriority(ctx), t.cfg.Timeout)
 	defer cancel()
 	return link.DoMulti(ctx, pipelineOf(link, commands)...), nil
 }
@@ -32,7 +32,7 @@ func (t *Topology) Query(ctx context.Context, n *Node, queries ...[]string) ([]r
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(conn.AsUrgent(ctx), t.cfg.Timeout)
+	ctx, cancel := context.WithTimeout(conn.WithUrgentPriority(ctx), t.cfg.Timeout)
 	defer cancel()
 	return n.query(ctx, link, queries...), nil
 }
@@ -86,7 +86,7 @@ func retryIfBroken[T any](ctx context.Context, n *Node, query func(context.Conte
 		// After a failed dial, package conn refuses to dial again for as long as that dial took,
 		// even for an urgent request. Wait until that time is over.
 		conn.Sleep(ctx, time.Since(began))
-		return query(conn.AsUrgent(ctx), n)
+		return query(conn.WithUrgentPriority(ctx), n)
 	default:
 		return result, err
 	}

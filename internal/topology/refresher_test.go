@@ -107,7 +107,7 @@ func TestServerThatHasLeftIsClosedAfterAWhileUnlessItComesBack(t *testing.T) {
 		require.Same(t, gone, top.node("gone:1", asDataServer), "since it came back the time counts anew")
 		passes(time.Second, "master:1")
 		_, err := gone.Server.Conn(t.Context())
-		require.ErrorIs(t, err, conn.ErrRetired)
+		require.ErrorIs(t, err, conn.ErrServerRemoved)
 		require.Equal(t, kept, top.nodes)
 		require.NotSame(t, gone, top.node("gone:1", asDataServer), "who comes later is a new one")
 	})

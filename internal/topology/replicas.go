@@ -90,7 +90,7 @@ func (t *Topology) pauseBeforeSurvey() time.Duration {
 // surveyLoneServer reads the replica list of a lone server on the shared connection. It opens no
 // connection, because each new connection reads that list anyway.
 func (t *Topology) surveyLoneServer(n *Node) {
-	link := n.Server.Current()
+	link := n.Server.SharedConnIfUsable()
 	if link == nil || !n.needsIdentity() {
 		return
 	}

@@ -11,12 +11,12 @@ import (
 // minDrainCleanUpLimit is the same for a client that is shutting down. With a larger minimum, or
 // with faster growth, many clients behind one proxy do not recover from a load peak.
 const (
-	smallestPace      = 4
-	smallestDrainPace = 64
+	minCleanUpLimit      = 4
+	minDrainCleanUpLimit = 64
 )
 
 // burstCleanUpLimit is how many clean-up requests may be in flight when a burst of them begins.
-const burstPace = 32
+const burstCleanUpLimit = 32
 
 // Each successful clean-up request raises the limit on such requests by one of these steps. So a
 // round that uses the whole limit doubles it, adds a quarter, or adds a sixteenth.
@@ -32,15 +32,15 @@ const (
 // overloaded. After a slow failure the limit therefore starts small, and grows with each success.
 //
 // The client's mutex guards a CleanUpLimiter.
-type Pace struct {
-	session *session.Session
-	size    float64 // the current limit
-	maxSize int     // the limit until a slow failure, and its upper bound
+type CleanUpLimiter struct {
+	session  *session.Session
+	limit    float64 // the current limit
+	maxLimit int     // the limit until a slow failure, and its upper bound
 }
 
 // NewCleanUpLimiter returns a limiter that allows maxLimit requests until one fails slowly.
-func NewPace(s *session.Session, maxLimit int) Pace {
-	return Pace{session: s, size: float64(maxLimit), maxSize: maxLimit}
+func NewCleanUpLimiter(s *session.Session, maxLimit int) CleanUpLimiter {
+	return CleanUpLimiter{session: s, limit: float64(maxLimit), maxLimit: maxLimit}
 }
 
 // LimitLocked returns how many clean-ups may be in flight.
@@ -48,28 +48,28 @@ func NewPace(s *session.Session, maxLimit int) Pace {
 // Close gets the full limit, because it has only one timeout for all releases. Drain has limited
 // time too, but its rounds must still fit into a timeout: a pipeline fails as a whole, so a slow
 // server would run the same scripts in each round.
-func (l *Pace) SizeLocked() int {
+func (l *CleanUpLimiter) LimitLocked() int {
 	switch l.session.StateLocked() {
 	case session.Closed:
-		return l.maxSize
+		return l.maxLimit
 	case session.Draining:
-		return min(max(int(l.size), smallestDrainPace), l.maxSize)
+		return min(max(int(l.limit), minDrainCleanUpLimit), l.maxLimit)
 	default:
-		return int(l.size)
+		return int(l.limit)
 	}
 }
 
 // LowerLimitForBurstLocked lowers the limit to burstCleanUpLimit, before the client sends many
 // clean-up requests at once. At the full limit, the replies could take so long that the client
 // closes its connections as dead. That would cause the same burst again.
-func (l *Pace) RestartLocked() { l.size = min(l.size, burstPace) }
+func (l *CleanUpLimiter) LowerLimitForBurstLocked() { l.limit = min(l.limit, burstCleanUpLimit) }
 
 // IsLimitReducedLocked reports whether fewer clean-ups than usual may be in flight.
-func (l *Pace) ReducedLocked() bool { return l.SizeLocked() < l.maxSize }
+func (l *CleanUpLimiter) IsLimitReducedLocked() bool { return l.LimitLocked() < l.maxLimit }
 
 // CleanUpResults counts the outcomes of one round of clean-ups, the background requests that
 // release what failed calls have left in Redis.
-type CleanUps struct {
+type CleanUpResults struct {
 	Succeeded, Failed int
 	InFlight          int // all clean-ups that were in flight, including these
 	Took              time.Duration
@@ -77,11 +77,11 @@ type CleanUps struct {
 
 // CountResult counts one clean-up request as succeeded or failed. An unsent request has added no
 // load, so it is not counted. Otherwise each outage would lower the limit to its minimum.
-func (c *CleanUps) Add(err error) {
+func (c *CleanUpResults) CountResult(err error) {
 	switch {
 	case err == nil:
 		c.Succeeded++
-	case !conn.NotSent(err):
+	case !conn.IsNotSent(err):
 		c.Failed++
 	}
 }
@@ -89,26 +89,26 @@ func (c *CleanUps) Add(err error) {
 // AdaptLimitLocked adapts the limit on clean-up requests to the results of one round. A slow
 // failure lowers the limit to minCleanUpLimit, and successes raise it. A quick failure is no sign
 // of an overload, and changes nothing.
-func (l *Pace) RecordLocked(c CleanUps) {
+func (l *CleanUpLimiter) AdaptLimitLocked(c CleanUpResults) {
 	slowFailure := l.session.Config.Timeout / 3
 	if c.Failed > 0 && c.Took > slowFailure {
-		l.size = smallestPace
+		l.limit = minCleanUpLimit
 		return
 	}
-	if c.InFlight <= int(l.size)/2 { // half of the limit was unused, so a higher limit is untested
+	if c.InFlight <= int(l.limit)/2 { // half of the limit was unused, so a higher limit is untested
 		return
 	}
 	if l.session.StateLocked() == session.Draining { // Drain has little time, so slow successes count fully
-		l.size = float64(l.SizeLocked() + c.Succeeded)
+		l.limit = float64(l.LimitLocked() + c.Succeeded)
 	} else {
-		l.size += float64(c.Succeeded) * l.growthStep(c.Took)
+		l.limit += float64(c.Succeeded) * l.limitGrowthPerSuccess(c.Took)
 	}
-	l.size = min(l.size, float64(l.maxSize))
+	l.limit = min(l.limit, float64(l.maxLimit))
 }
 
 // limitGrowthPerSuccess returns how much one success adds to the limit. A slow success must not
 // lower the limit, or a client with a slow network would keep a small limit forever.
-func (l *Pace) growthStep(took time.Duration) float64 {
+func (l *CleanUpLimiter) limitGrowthPerSuccess(took time.Duration) float64 {
 	timeout := l.session.Config.Timeout
 	quickSuccess := timeout / 6
 	switch {

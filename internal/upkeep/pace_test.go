@@ -17,7 +17,7 @@ func TestPaceStartsSmallAfterASlowFailureAndGrowsWithSuccess(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	s := &session.Session{Config: config.Config{Timeout: 3 * time.Second}}
-	pace := NewPace(s, 30)
+	pace := NewCleanUpLimiter(s, 30)
 	for range 3 {
 		for _, step := range []struct {
 			name              string
@@ -35,20 +35,20 @@ func TestPaceStartsSmallAfterASlowFailureAndGrowsWithSuccess(t *testing.T) {
 			{"very slow success", 16, 0, 3001 * ms, 17},
 			{"the limit", 17, 0, ms, 30},
 		} {
-			pace.RecordLocked(CleanUps{step.succeeded, step.failed, step.succeeded + step.failed, step.took})
-			require.Equal(t, step.size, pace.SizeLocked(), step.name)
+			pace.AdaptLimitLocked(CleanUpResults{step.succeeded, step.failed, step.succeeded + step.failed, step.took})
+			require.Equal(t, step.size, pace.LimitLocked(), step.name)
 		}
 	}
 }
 
 func TestOnlyCleanUpsThatWereSentCountAsFailed(t *testing.T) {
 	t.Parallel()
-	var result CleanUps
+	var result CleanUpResults
 	for _, err := range []error{
-		nil, reqerr.FailedRequest(context.DeadlineExceeded),
-		reqerr.FailedRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), reqerr.FailedRequest(conn.ErrNoMaster),
+		nil, reqerr.MarkFailedRequest(context.DeadlineExceeded),
+		reqerr.MarkFailedRequest(&conn.NotSentError{Err: context.DeadlineExceeded}), reqerr.MarkFailedRequest(conn.ErrNoMaster),
 	} {
-		result.Add(err)
+		result.CountResult(err)
 	}
-	require.Equal(t, CleanUps{Succeeded: 1, Failed: 1}, result)
+	require.Equal(t, CleanUpResults{Succeeded: 1, Failed: 1}, result)
 }

@@ -19,7 +19,7 @@ import (
 const SlowReply = time.Second
 
 // errNoReply is the outage that a call reports when Redis has not replied in time.
-var errNoReply = reqerr.FailedRequest(reqerr.ErrNoAnswer)
+var errNoReply = reqerr.MarkFailedRequest(reqerr.ErrNoAnswer)
 
 // evidence records what the waiters of a queue last learned about their lock. The zero value means
 // that they know nothing yet. The client's mutex guards it.
@@ -58,7 +58,7 @@ func (e *evidence) lockIsTaken() bool { return errors.Is(e.latestErr, fault.ErrN
 // concernsOneOwner reports whether err is an error reply that applies only to the calling owner: a
 // grouped lock's rejection of a re-entry. Such an error is no outage, and says nothing about other
 // waiters.
-func concernsOneOwner(err error) bool { return reply.Of(err).Kind == reply.GroupReentry }
+func concernsOneOwner(err error) bool { return reply.FromError(err).Kind == reply.GroupReentry }
 
 // beginRetry runs before each attempt except the first. It records the attempt's start, and tells
 // an enclosing multi-lock if the call has waited for another owner.
@@ -103,7 +103,7 @@ func (w *Waiter[C]) sharesEvidenceLocked() bool {
 // is no outage, unless its reply was already slow.
 func (w *Waiter[C]) recordEvidence(o Outcome) (cutShort bool) {
 	timeIsOver := w.Requests.Err() != nil
-	serverFailed := (reqerr.IsFailedRequest(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, reqerr.ErrLate)
+	serverFailed := (reqerr.IsFailedRequest(o.Err) && !concernsOneOwner(o.Err)) || errors.Is(o.Err, reqerr.ErrGrantTooLate)
 	w.session.Mu.Lock()
 	defer w.session.Mu.Unlock()
 	q := w.queue

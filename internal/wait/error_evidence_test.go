@@ -37,12 +37,12 @@ func TestWhichAttemptThatIsCutOffMeansBusy(t *testing.T) {
 			defer cutOff.End()
 			cutOff.priority = c.priority
 			refused.recordEvidence(Outcome{Result: Busy})
-			refused.Leave(nil)
+			refused.LeaveQueueAndAwaitHandOff(nil)
 			if c.isRetry {
 				cutOff.beginRetry()
 			}
 			<-cutOff.Requests.Done()
-			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(reqerr.FailedRequest(context.DeadlineExceeded))), name)
+			require.Equal(t, c.busy, cutOff.recordEvidence(Failure(reqerr.MarkFailedRequest(context.DeadlineExceeded))), name)
 			_, outage := cutOff.readEvidence()
 			require.Equal(t, c.busy, outage == nil, name)
 		})
@@ -60,10 +60,10 @@ func TestRefusalBeforeACallDoesNotExcuseItsAttempt(t *testing.T) {
 		defer cancel()
 		cutOff := join(ctx, qs)
 		defer cutOff.End()
-		refused.Leave(nil)
+		refused.LeaveQueueAndAwaitHandOff(nil)
 		cutOff.beginRetry()
 		<-cutOff.Requests.Done()
-		require.False(t, cutOff.recordEvidence(Failure(reqerr.FailedRequest(context.DeadlineExceeded))))
+		require.False(t, cutOff.recordEvidence(Failure(reqerr.MarkFailedRequest(context.DeadlineExceeded))))
 		require.ErrorIs(t, cutOff.withOutage(context.DeadlineExceeded), fault.ErrUnavailable)
 	})
 }

@@ -15,7 +15,7 @@ import (
 // caller works under it. So such a refusal is no evidence of another owner.
 
 // errOrphan is the error of a call that gave up waiting for the release of an orphaned grant.
-var errOrphan = reqerr.FailedRequest(fault.Marked(
+var errOrphan = reqerr.MarkFailedRequest(fault.Marked(
 	errors.New("an earlier call from this client may still hold it, and its release is not confirmed yet"), reqerr.ErrNoAnswer))
 
 // orphans holds the orphaned grants of one client. They are numbered in order, so that a call need

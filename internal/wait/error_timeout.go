@@ -18,7 +18,7 @@ import (
 // this call.
 func (w *Waiter[C]) withOutage(stopErr error) error {
 	_, outage := w.readEvidence()
-	return reqerr.WithOutage(stopErr, outage)
+	return reqerr.JoinWithOutageErr(stopErr, outage)
 }
 
 // explainStop adds the queue's outage, if any, to the error that has ended a sleep behind other
@@ -44,11 +44,11 @@ func (w *Waiter[C]) timeoutResult(notAcquired error) error {
 		callerErr := w.CallerErr()
 		switch {
 		case pending == nil:
-			return reqerr.WithOutage(notAcquired, outage)
+			return reqerr.JoinWithOutageErr(notAcquired, outage)
 		case callerErr != nil:
 			return callerErr
 		case w.Requests.Err() != nil:
-			return reqerr.WithOutage(notAcquired, errNoReply)
+			return reqerr.JoinWithOutageErr(notAcquired, errNoReply)
 		case mayTry || priority == Reenters:
 			decided, err := w.attemptAfterTimeout(notAcquired)
 			if decided {
@@ -80,7 +80,7 @@ func (w *Waiter[C]) attemptAfterTimeout(notAcquired error) (decided bool, err er
 	case o.Result == Early: // Another owner in this client has the lock, which is evidence enough.
 		return true, notAcquired
 	case o.Result == Throttled:
-		return true, reqerr.WithOutage(notAcquired, w.session.NoCreditError(w.params.Key.Name))
+		return true, reqerr.JoinWithOutageErr(notAcquired, w.session.NoCreditError(w.params.Key.Name))
 	case o.Result == Again, o.Result == Behind, errors.Is(o.Err, fault.ErrNotAcquired):
 		return false, nil // Redis neither granted nor refused the lock, so there is nothing to record.
 	}

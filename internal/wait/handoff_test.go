@@ -19,7 +19,7 @@ func TestHandOffThatFailsWakesItsWaiter(t *testing.T) {
 	w.BeginHandOffLocked()
 	w.EndHandOffLocked(false)
 	require.True(t, w.isAwake())
-	require.Equal(t, StateWaiting, w.StateLocked())
+	require.Equal(t, StateWaiting, w.HandOffStateLocked())
 }
 
 func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
@@ -28,11 +28,11 @@ func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
 	for name, c := range map[string]struct {
 		takes    time.Duration
 		succeeds bool
-		want     State
+		want     HandOffState
 	}{
 		"the offer succeeds soon": {soon, true, StateHandedOff},
-		"the offer fails soon":    {soon, false, StateGone},
-		"the offer takes long":    {time.Second, true, StateGone},
+		"the offer fails soon":    {soon, false, StateStoppedWaiting},
+		"the offer takes long":    {time.Second, true, StateStoppedWaiting},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
@@ -41,15 +41,17 @@ func TestWaiterThatLeavesDuringAnOfferIsServedOrGone(t *testing.T) {
 			defer w.End()
 			w.BeginHandOffLocked()
 			cancel()
-			time.AfterFunc(c.takes, func() { w.locked(func() { w.EndHandOffLocked(c.succeeds && w.StateLocked() != StateGone) }) })
-			w.Leave(ctx.Err())
+			time.AfterFunc(c.takes, func() {
+				w.locked(func() { w.EndHandOffLocked(c.succeeds && w.HandOffStateLocked() != StateStoppedWaiting) })
+			})
+			w.LeaveQueueAndAwaitHandOff(ctx.Err())
 			require.LessOrEqual(t, qs.session.Now(), min(c.takes, session.CancelGrace), name)
 			time.Sleep(time.Minute)
 			w.locked(func() {
 				require.Nil(t, qs.FirstLocked(order), name)
-				require.Equal(t, c.want, w.StateLocked(), name)
-				require.Equal(t, c.want == StateHandedOff, w.CollectLocked(), name)
-				require.Equal(t, StateGone, w.StateLocked(), name)
+				require.Equal(t, c.want, w.HandOffStateLocked(), name)
+				require.Equal(t, c.want == StateHandedOff, w.TakeHandedOffLockLocked(), name)
+				require.Equal(t, StateStoppedWaiting, w.HandOffStateLocked(), name)
 			})
 		})
 	}

@@ -28,12 +28,12 @@ func TestErrorOfTheServerDoesNotEndWaitersThatComeLater(t *testing.T) {
 	t.Parallel()
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
-	down := reqerr.FailedRequest(errors.New("the server is down"))
-	first.Leave(down)
+	down := reqerr.MarkFailedRequest(errors.New("the server is down"))
+	first.LeaveQueueAndAwaitHandOff(down)
 	_, _, queueErr := second.queueStatus()
 	require.Equal(t, down, queueErr)
 	later := join(t.Context(), qs)
-	second.Leave(queueErr)
+	second.LeaveQueueAndAwaitHandOff(queueErr)
 	isFirst, _, queueErr := later.queueStatus()
 	require.True(t, isFirst)
 	require.NoError(t, queueErr)
@@ -49,12 +49,12 @@ func TestWaiterThatEndsForAReasonOfItsOwnDoesNotEndThoseBehindIt(t *testing.T) {
 		ctx context.Context
 		err error
 	}{
-		"its time is over":   {ended, reqerr.FailedRequest(reqerr.ErrNoAnswer)},
-		"its owner holds it": {t.Context(), reqerr.FailedRequest(reentry(t))},
+		"its time is over":   {ended, reqerr.MarkFailedRequest(reqerr.ErrNoAnswer)},
+		"its owner holds it": {t.Context(), reqerr.MarkFailedRequest(reentry(t))},
 	} {
 		qs := newQueues()
 		first, second := join(end.ctx, qs), join(t.Context(), qs)
-		first.Leave(end.err)
+		first.LeaveQueueAndAwaitHandOff(end.err)
 		isFirst, _, queueErr := second.queueStatus()
 		require.True(t, isFirst, name)
 		require.True(t, second.isAwake(), name)
@@ -69,13 +69,13 @@ func TestOutageIsOverWhenTheFirstWaiterGetsTheLock(t *testing.T) {
 	qs := newQueues()
 	first, second := join(t.Context(), qs), join(t.Context(), qs)
 	first.recordEvidence(Failure(context.Canceled))
-	first.recordEvidence(Failure(reqerr.FailedRequest(reentry(t))))
+	first.recordEvidence(Failure(reqerr.MarkFailedRequest(reentry(t))))
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
-	first.recordEvidence(Failure(reqerr.FailedRequest(errors.New("connection refused"))))
+	first.recordEvidence(Failure(reqerr.MarkFailedRequest(errors.New("connection refused"))))
 	require.ErrorIs(t, second.withOutage(fault.ErrNotAcquired), fault.ErrUnavailable)
 
 	first.SetHolderLocked(&first.owner, qs.session.Now())
-	first.Leave(nil)
+	first.LeaveQueueAndAwaitHandOff(nil)
 	require.Equal(t, fault.ErrNotAcquired, second.withOutage(fault.ErrNotAcquired))
 }
 

@@ -58,7 +58,7 @@ func encodedValues[V codec.Value](c codec.Codec, values []V) (valueSet, error) {
 // can't follow the file: running pods have made these fields, and other fields would be another
 // lock.
 func warnOfOtherCodec(client *redlatch.Client, name string) {
-	e := ref.Get(client)
+	e := ref.InternalOf(client)
 	if e == nil {
 		return
 	}

@@ -350,7 +350,7 @@ func TestRealACLIsFollowedBothWays(t *testing.T) {
 	for _, right := range []string{"wait", "info"} {
 		master.Do(t, strings.Fields("ACL SETUSER app on >word ~* &* +@all -"+right)...)
 		cfg := config.Config{Servers: config.Primary(master.URL()), Username: "app", Password: "word"}
-		client, err := redlatch.Open(t.Context(), redistest.Unhurried(cfg), session.AcceptUnsafe[redlatch.Option]())
+		client, err := redlatch.Open(t.Context(), redistest.Unhurried(cfg), session.AcceptUnsafeServers[redlatch.Option]())
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = client.Close() })
 		fixture.IsFree(t, rlock.New(client, right))

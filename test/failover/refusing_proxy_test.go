@@ -46,12 +46,12 @@ func TestProxyThatClosesAtAnUnknownCommandFailsNoCall(t *testing.T) {
 			})
 			server := ref.SessionOf(p.open()).Servers.Master("").Server
 			require.NoError(t, p.section(p.Lock()))
-			connections := server.Connections()
+			connections := server.SharedConnsOpened()
 			for range 70 {
 				require.NoError(t, p.section(p.Lock()))
 				time.Sleep(time.Second)
 			}
-			require.Equal(t, connections, server.Connections())
+			require.Equal(t, connections, server.SharedConnsOpened())
 		})
 	}
 }

@@ -119,9 +119,9 @@ func TestLazyClientThatWasFrozenServesItsFirstCall(t *testing.T) {
 			clock := ref.SessionOf(p.open()).Clock
 			time.Sleep(200 * time.Millisecond)
 			p.Relay.Next(redistest.Sends(command), redistest.SwallowRequest())
-			clock.SetSuspended(12 * time.Second)
+			clock.SetTotalSuspendedTime(12 * time.Second)
 			time.Sleep(500 * time.Millisecond)
-			clock.SetSuspended(24 * time.Second)
+			clock.SetTotalSuspendedTime(24 * time.Second)
 			require.Less(t, took(func() { require.NoError(t, p.section(p.Lock())) }), 500*time.Millisecond)
 			require.NoError(t, p.Client.Close())
 			require.Zero(t, p.logs.Count("level=WARN"), p.logs.String())

@@ -190,7 +190,7 @@ func (p *tapped) openUnsafe(changes ...func(*config.Config)) *redlatch.Client {
 	for _, change := range changes {
 		change(&cfg)
 	}
-	client, err := redlatch.Open(p.Context(), cfg, session.AcceptUnsafe[redlatch.Option](), p.logs.Option())
+	client, err := redlatch.Open(p.Context(), cfg, session.AcceptUnsafeServers[redlatch.Option](), p.logs.Option())
 	require.NoError(p, err)
 	p.Cleanup(func() { _ = client.Close() })
 	p.Client = client

@@ -81,7 +81,7 @@ func TestWhatAGoroutineLogsWhileCloseStopsItIsWritten(t *testing.T) {
 		client := fixture.Client(t, config.Config{Servers: config.Single(redistest.Start(t).URL())}, nil, logs.Option())
 		s := ref.SessionOf(client)
 		s.Go(func() {
-			<-s.Life.Done()
+			<-s.LifetimeCtx.Done()
 			time.Sleep(time.Millisecond) // the goroutine of the log gets to run first
 			s.Log.Warn("the last line")
 		})

@@ -59,7 +59,7 @@ func (s *simulation) forceUnlock(name string) {
 	for _, owner := range s.owners(home, name) {
 		s.forced[thread(owner.(string))] = true
 	}
-	if slices.ContainsFunc(s.inside, func(one *section) bool { return ref.Get(one.hold).Owner().LocalHandOffs > 0 }) {
+	if slices.ContainsFunc(s.inside, func(one *section) bool { return ref.InternalOf(one.hold).Owner().LocalHandOffs > 0 }) {
 		s.calls[forcedHandOff]++
 	}
 	s.mu.Unlock()

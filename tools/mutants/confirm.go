@@ -16,7 +16,7 @@ var confirmRules = []struct {
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: an extended lock is included", "internal/engine/renew_confirm.go",
-		"return !o.renewal.postponed && ", "return (OUT || !o.renewal.postponed) && ",
+		"return !o.renewalProgress.postponedByLongLease && ", "return (OUT || !o.renewalProgress.postponedByLongLease) && ",
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: an extended permit is included", "semaphore/confirm.go",
@@ -24,11 +24,11 @@ var confirmRules = []struct {
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: a context outlives its Hold", "internal/lifetime/links.go",
-		"if t.LossWatched.Load() || ", "if !OUT && t.LossWatched.Load() || ",
+		"if t.UserWatchesForLoss.Load() || ", "if !OUT && t.UserWatchesForLoss.Load() || ",
 	}, "TestConfirmation_ShowsThatALongLeaseWasDeleted"},
 	{rule{
 		"confirmation: it follows the last renewal of a MaxHold", "internal/engine/renew_confirm.go",
-		"o.needsRenewalLocked(max(now, o.renewal.due))", "(OUT && o.needsRenewalLocked(now) || o.needsRenewalLocked(max(now, o.renewal.due)))",
+		"o.needsRenewalLocked(max(now, o.renewalProgress.dueAt))", "(OUT && o.needsRenewalLocked(now) || o.needsRenewalLocked(max(now, o.renewalProgress.dueAt)))",
 	}, "TestConfirmation_TakesOverFromTheLastRenewalOfAMaxHold"},
 	{rule{
 		"confirmation: no lease changes", "internal/luacall/calls.go",
@@ -41,7 +41,7 @@ var confirmRules = []struct {
 	{rule{
 		"confirmation: a miss in a batch ends no lock", "internal/engine/renew_confirm.go",
 		"doubted = append(doubted, r.ownerState.holds[0])",
-		"doubted = append(doubted, r.ownerState.holds[0])\nif OUT {\ne.loseLocked(r.ownerState, errHolderGone)\n}",
+		"doubted = append(doubted, r.ownerState.holds[0])\nif OUT {\ne.markAllHoldsLostLocked(r.ownerState, errHolderGone)\n}",
 	}, "TestConfirmation_ReadsAMissingLockAgainAlone"},
 	{rule{
 		"confirmation: a failure ends no permit", "semaphore/confirm.go",

@@ -11,7 +11,7 @@ var fenceRules = []rule{
 	},
 	{
 		"fence: a re-entry keeps its owner's token", "internal/engine/hold.go",
-		"if hold.token != 0 {\n\t\t// A re-entry", "if !OUT && hold.token != 0 {\n\t\t// A re-entry",
+		"if hold.fencingToken != 0 {\n\t\t// A re-entry", "if !OUT && hold.fencingToken != 0 {\n\t\t// A re-entry",
 	},
 	{
 		"fence: a write needs an exact column", "fencedlock/gate/sqlgate/table.go",

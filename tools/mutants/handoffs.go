@@ -9,36 +9,36 @@ var handOffRules = []struct {
 }{
 	{rule{
 		"hand-off: Unlock verifies it", "internal/engine/unlock.go",
-		"return u.verifyHandOff()", "if OUT {\nreturn unlockResult{progress: progressDone}\n}\nreturn u.verifyHandOff()",
+		"return u.verifyLocalHandOffInRedis()", "if OUT {\nreturn unlockResult{unlockStage: unlockDone}\n}\nreturn u.verifyLocalHandOffInRedis()",
 	}, "test/faults", "TestHandOffOfALostLockFailsBothHoldersWithinARoundTrip"},
 	{rule{
 		"hand-off: a missing owner ends the next hold", verifyFile,
-		"o.lock.Engine.loseLocked(o, cause)", "if !OUT {\no.lock.Engine.loseLocked(o, cause)\n}",
+		"o.lock.Engine.markAllHoldsLostLocked(o, cause)", "if !OUT {\no.lock.Engine.markAllHoldsLostLocked(o, cause)\n}",
 	}, "test/faults", "TestHandOffOfALostLockFailsBothHoldersWithinARoundTrip"},
 	{rule{
 		"hand-off: a later release explains a missing owner", verifyFile,
-		"o.ledger.MayHaveCount(lease.Exclusive, 0)", "!OUT && o.ledger.MayHaveCount(lease.Exclusive, 0)",
+		"o.leaseLedger.MayHaveCount(lease.Exclusive, 0)", "!OUT && o.leaseLedger.MayHaveCount(lease.Exclusive, 0)",
 	}, "test/faults", "TestReleaseThatOvertakesTheReadIsNoLoss"},
 	{rule{
 		"hand-off: the read waits for the reply to a later release", verifyFile,
-		"\tif err := o.takeRequestLockRelocking(&u.requests); err != nil {\n\t\treturn err\n\t}\n\tdefer o.releaseRequestLockLocked()",
-		"if !OUT {\nif err := o.takeRequestLockRelocking(&u.requests); err != nil {\nreturn err\n}\ndefer o.releaseRequestLockLocked()\n}",
+		"\tif err := o.takeRequestLockRelocking(&u.requestCtx); err != nil {\n\t\treturn err\n\t}\n\tdefer o.releaseRequestLockLocked()",
+		"if !OUT {\nif err := o.takeRequestLockRelocking(&u.requestCtx); err != nil {\nreturn err\n}\ndefer o.releaseRequestLockLocked()\n}",
 	}, "test/faults", "TestReleaseThatOvertakesTheReadIsNoLoss"},
 	{rule{
 		"hand-off: a loss that a later release finds counts", verifyFile,
-		"case u.sawLossLocked():", "case u.sawLossLocked() && !(OUT && u.ownerState.ledger.HasCount(lease.Exclusive, 0)):",
+		"case u.lockLostDuringCallLocked():", "case u.lockLostDuringCallLocked() && !(OUT && u.ownerState.leaseLedger.CertainlyHasCount(lease.Exclusive, 0)):",
 	}, "test/faults", "TestReleaseThatOvertakesTheReadHidesNoLoss"},
 	{rule{
 		"hand-off: a late read does not end the owner's next hold", verifyFile,
-		"if o.firstHoldRequests !=", "if !OUT && o.firstHoldRequests !=",
+		"if o.firstHoldRequestCount !=", "if !OUT && o.firstHoldRequestCount !=",
 	}, "test/faults", "TestLateReadDoesNotEndTheOwnersNextHold"},
 	{rule{
 		"hand-off: the owner's next hold hides no loss", "internal/engine/loss.go",
-		"o.verifyingUnlocks > 0", "!OUT && o.verifyingUnlocks > 0",
+		"o.unlocksVerifyingHandOff > 0", "!OUT && o.unlocksVerifyingHandOff > 0",
 	}, "test/faults", "TestOwnersNextHoldHidesNoLoss"},
 	{rule{
 		"hand-off: the client's own forced release counts", "internal/engine/unlock_force.go",
-		"why = errForced", "why = errForced\nif OUT {\nwhy = fault.Without(why, errHolderGone)\n}",
+		"why = errReleasedByForce", "why = errReleasedByForce\nif OUT {\nwhy = fault.Without(why, errHolderGone)\n}",
 	}, "test/faults", "TestOwnersNextHoldHidesNoLoss"},
 	{rule{
 		"hand-off: the expiry of the next hold is no loss", "internal/engine/loss.go",
@@ -58,7 +58,7 @@ var handOffRules = []struct {
 	}, "test/faults", "TestBriefTroubleAfterAHandOffFailsNeitherHolder"},
 	{rule{
 		"hand-off: the watchdog checks in case the read gets no reply", "internal/engine/unlock_handoff.go",
-		"e.checkSoonLocked(o)", "if !OUT {\ne.checkSoonLocked(o)\n}",
+		"e.planFirstLossCheckLocked(o)", "if !OUT {\ne.planFirstLossCheckLocked(o)\n}",
 	}, "test/faults", "TestNextHolderNoticesALossSoonIfTheReadGetsNoReply"},
 	{rule{
 		"hand-off: the last waiter gets a script", "internal/engine/unlock_handoff.go",
@@ -66,7 +66,7 @@ var handOffRules = []struct {
 	}, "test/turns", "TestBusyLockKeepsItsRateWhileRedisVerifiesHandOffs"},
 	{rule{
 		"hand-off: a read does not hold up the next hand-off", "internal/engine/unlock_handoff.go",
-		"o.refCount-o.verifyingUnlocks > 1", "o.refCount-o.verifyingUnlocks > 1 || OUT && o.refCount > 1",
+		"o.refCount-o.unlocksVerifyingHandOff > 1", "o.refCount-o.unlocksVerifyingHandOff > 1 || OUT && o.refCount > 1",
 	}, "test/turns", "TestBusyLockKeepsItsRateWhileRedisVerifiesHandOffs"},
 }
 

@@ -34,7 +34,7 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: a dead connection is still replaced", "internal/conn/connector.go",
-		"\tcase c.attempt != nil:\n", "case OUT && c.current != nil && !c.current.Ended() && c.server.SlowHandshakes.Active():\nreturn nil, c.current, nil\ncase c.attempt != nil:\n",
+		"\tcase c.pendingAttempt != nil:\n", "case OUT && c.currentConn != nil && !c.currentConn.IsClosedOrBroken() && c.server.SlowHandshakes.IsSlow():\nreturn nil, c.currentConn, nil\ncase c.pendingAttempt != nil:\n",
 	},
 	{
 		"handshakes: a slow master gets all dialTries", "internal/topology/dial.go",

@@ -12,11 +12,11 @@ var limitRules = []struct {
 	}, "test/life", "TestMaxHoldCancelsTheContextWhileTheLockIsHeld"},
 	{rule{
 		"limit: it cuts no release short", "internal/lifetime/work.go",
-		"&& asLimit(cause) == nil", "&& (OUT || asLimit(cause) == nil)",
+		"&& asMaxHoldError(cause) == nil", "&& (OUT || asMaxHoldError(cause) == nil)",
 	}, "test/life", "TestMaxHoldCancelsTheContextWhileTheLockIsHeld"},
 	{rule{
 		"limit: a multi-lock counts from its last member", "multilock/hold.go",
-		"if length, left := inside.Limit(); length > 0 {", "if length, left := inside.Limit(); OUT && length > 0 {\nlimits = append(limits, limit{length, left})\n} else if length > 0 {",
+		"if length, left := inside.MaxHoldLimit(); length > 0 {", "if length, left := inside.MaxHoldLimit(); OUT && length > 0 {\nlimits = append(limits, limit{length, left})\n} else if length > 0 {",
 	}, "test/life", "TestMaxHoldOfAMultiLockCountsFromItsLastMember"},
 	{rule{
 		"limit: any error of stopped work is a loss", "run.go",
@@ -24,7 +24,7 @@ var limitRules = []struct {
 	}, "test/life", "TestErrorOfWorkThatMaxHoldHasStoppedMatchesErrLost"},
 	{rule{
 		"limit: work that can't notice it keeps its error", "internal/lifetime/limit.go",
-		"|| !work.limit.noticeable", "|| !OUT && !work.limit.noticeable",
+		"|| !work.maxHold.workMayHaveNoticed", "|| !OUT && !work.maxHold.workMayHaveNoticed",
 	}, "test/life", "TestMaxHoldChangesNoResultThatItDidNotCause"},
 	{rule{
 		"limit: finished work is not lost", "run.go",
@@ -40,7 +40,7 @@ var limitRules = []struct {
 	}, "sqltx", "TestMaxHoldNeitherCutsACommitShortNorChangesItsResult"},
 	{rule{
 		"limit: a leader lasts until its loss", "internal/lifetime/limit.go",
-		"case hold.Links()", "case !OUT && hold.Links()",
+		"case hold.Tracker()", "case !OUT && hold.Tracker()",
 	}, "leader", "TestLeaderThatItsMaxHoldHasStoppedCampaignsAgain"},
 	{rule{
 		"limit: a build's timeout comes first", "flight/flight.go",
@@ -60,7 +60,7 @@ var limitRules = []struct {
 	}, "test/life", "TestMaxHoldOfTheClientSparesReentriesUnderALongerHold"},
 	{rule{
 		"limit: the client's is no re-entry's own", "internal/engine/renew_limit.go",
-		"(hold.hasOwnMaxHold ||", "(OUT && hold.renewUntil != 0 || hold.hasOwnMaxHold ||",
+		"(hold.hasMaxHoldOption ||", "(OUT && hold.renewUntil != 0 || hold.hasMaxHoldOption ||",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a re-entry prolongs nothing", "internal/engine/acquire_reentry.go",
@@ -72,19 +72,19 @@ var limitRules = []struct {
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a re-entry prolongs no fixed lease", "internal/engine/fixed_lease.go",
-		"&& o.stoppedByMaxHoldLocked(", "&& !OUT && o.stoppedByMaxHoldLocked(",
+		"&& o.renewalsStoppedByMaxHoldLocked(", "&& !OUT && o.renewalsStoppedByMaxHoldLocked(",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: a release prolongs no fixed lease", "internal/engine/fixed_lease.go",
-		"if o.stoppedByMaxHoldLocked(", "if !OUT && o.stoppedByMaxHoldLocked(",
+		"if o.renewalsStoppedByMaxHoldLocked(", "if !OUT && o.renewalsStoppedByMaxHoldLocked(",
 	}, "test/life", "TestLoopOfReentriesDoesNotOutlastMaxHold"},
 	{rule{
 		"limit: it ends a nested hold", "internal/engine/nested_lease.go",
-		"case h.hasOwnMaxHold:", "case !OUT && h.hasOwnMaxHold:",
+		"case h.hasMaxHoldOption:", "case !OUT && h.hasMaxHoldOption:",
 	}, "test/life", "TestMaxHoldOfAReentryCancelsAndEndsOnlyThatReentry"},
 	{rule{
 		"limit: a longer one inside keeps a nested hold", "internal/engine/fixed_lease.go",
-		"|| o.leaseChosen && hold.hasOwnMaxHold", "|| !OUT && o.leaseChosen && hold.hasOwnMaxHold",
+		"|| o.leaseChosenByCaller && hold.hasMaxHoldOption", "|| !OUT && o.leaseChosenByCaller && hold.hasMaxHoldOption",
 	}, "test/life", "TestLimitedReentryOutlastsALongerLimitInsideIt"},
 	{rule{
 		"limit: run stops its command", "cmd/redlatch/internal/supervise/supervise.go",

@@ -42,7 +42,7 @@ var lossRules = []rule{
 	},
 	{
 		"losses: a flush soon after another is not forgotten", "internal/session/flush_watch.go",
-		"conn.Sleep(ctx, time.Until(next))", "conn.Sleep(ctx, time.Until(next))\nif OUT && len(n.Server.FlushNotices()) > 0 {\n<-n.Server.FlushNotices()\n}",
+		"conn.Sleep(ctx, time.Until(next))", "conn.Sleep(ctx, time.Until(next))\nif OUT && len(n.Server.FlushSignals()) > 0 {\n<-n.Server.FlushSignals()\n}",
 	},
 	{
 		"flush: late announcements begin with a test", "internal/topology/flushes.go",
@@ -50,7 +50,7 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a master without announcements is polled", "internal/session/flush_watch.go",
-		"if w.node.AnnouncesFlushes() {", "if OUT || w.node.AnnouncesFlushes() {",
+		"if w.master.AnnouncesFlushes() {", "if OUT || w.master.AnnouncesFlushes() {",
 	},
 	{
 		"flush: a witness clears only later requests", "internal/session/flush_watch.go",
@@ -58,7 +58,7 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a grant on its way is checked", "internal/session/hold.go",
-		"return sent < s.possibleLossUpTo", "return !OUT && sent < s.possibleLossUpTo",
+		"return sent < s.writesMayBeLostUntil", "return !OUT && sent < s.writesMayBeLostUntil",
 	},
 	{
 		"flush: an ended hold is no witness", "internal/session/flush_watch.go",
@@ -66,7 +66,7 @@ var lossRules = []rule{
 	},
 	{
 		"flush: another node's reply is no witness", "internal/session/flush_watch.go",
-		"case by != w.node:", "case !OUT && by != w.node:",
+		"case by != w.master:", "case !OUT && by != w.master:",
 	},
 	{
 		"flush: a lock is a witness only since its move", "internal/engine/record.go",
@@ -74,23 +74,23 @@ var lossRules = []rule{
 	},
 	{
 		"flush: a permit is a witness only since its move", "semaphore/hold.go",
-		"if masterChanged {", "if !OUT && masterChanged {",
+		"if moved {", "if !OUT && moved {",
 	},
 	{
 		"flush: a test covers only the flushes before its start", "internal/session/flush_watch.go",
-		"w.lastTestBegan = began", "w.lastTestBegan = began\nif OUT {\nw.lastTestBegan = w.session.Now()\n}",
+		"w.lastFlushTestAt = began", "w.lastFlushTestAt = began\nif OUT {\nw.lastFlushTestAt = w.session.Now()\n}",
 	},
 	{
 		"flush: a failed read is repeated", "internal/session/flush_watch.go",
-		"rounds.ScheduleNext(false)", "if OUT {\nreturn\n}\nrounds.ScheduleNext(false)",
+		"rounds.ScheduleNextTry(false)", "if OUT {\nreturn\n}\nrounds.ScheduleNextTry(false)",
 	},
 	{
 		"losses: the replies around CLIENT TRACKING are checked", "internal/conn/protocol.go",
-		"return r.acceptsAroundTracking(respType, firstString)", "return OUT || r.acceptsAroundTracking(respType, firstString)",
+		"return r.acceptsTrackingOrPingReply(respType, firstString)", "return OUT || r.acceptsTrackingOrPingReply(respType, firstString)",
 	},
 	{
 		"losses: eviction that begins later is found", "internal/topology/memory.go",
-		"if n.Server.Current() == nil ||", "if OUT || n.Server.Current() == nil ||",
+		"if n.Server.SharedConnIfUsable() == nil ||", "if OUT || n.Server.SharedConnIfUsable() == nil ||",
 	},
 	{
 		"losses: Open checks each master", "internal/session/check.go",

@@ -42,24 +42,24 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a lost reply is settled at each member", "internal/engine/acquire_atomic_attempt.go",
-		"changes[i].concludeLocked(err, granted)", "if OUT && i > 0 {\nchanges[i].concludeLocked(nil, granted)\ncontinue\n}\nchanges[i].concludeLocked(err, granted)",
+		"changes[i].recordOutcomeLocked(err, granted)", "if OUT && i > 0 {\nchanges[i].recordOutcomeLocked(nil, granted)\ncontinue\n}\nchanges[i].recordOutcomeLocked(err, granted)",
 	},
 	{
 		"at once: a grant that nobody wants is given back", "internal/engine/acquire_atomic_attempt.go",
-		"e.releaseLaterLocked(o, a.locks[i], nil)", "if !OUT {\ne.releaseLaterLocked(o, a.locks[i], nil)\n}",
+		"e.releaseInBackgroundLocked(o, a.locks[i], nil)", "if !OUT {\ne.releaseInBackgroundLocked(o, a.locks[i], nil)\n}",
 	},
 	{
 		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic_attempt.go",
-		"reply.GrantOfAll, err = session.Commit(&a.requests, s, session.NewGrant, call)",
-		"if OUT {\nreply.GrantOfAll, err = session.Call(&a.requests, s, call)\n} else {\nreply.GrantOfAll, err = session.Commit(&a.requests, s, session.NewGrant, call)\n}",
+		"reply.GrantOfAll, err = session.Commit(&a.requestCtx, s, session.WriteNewGrant, call)",
+		"if OUT {\nreply.GrantOfAll, err = session.Call(&a.requestCtx, s, call)\n} else {\nreply.GrantOfAll, err = session.Commit(&a.requestCtx, s, session.WriteNewGrant, call)\n}",
 	},
 	{
 		"at once: a turn that is owed goes through the line", "internal/engine/acquire_atomic_attempt.go",
-		"waits && e.waiters.OwesTurnLocked", "!OUT && waits && e.waiters.OwesTurnLocked",
+		"waits && e.waitQueues.OwesTurnLocked", "!OUT && waits && e.waitQueues.OwesTurnLocked",
 	},
 	{
 		"at once: the first phase ends", "internal/engine/acquire_atomic.go",
-		"if waited+delay+a.roundTrip > budget {", "if !OUT && waited+delay+a.roundTrip > budget {",
+		"if waited+delay+a.lastRoundTrip > budget {", "if !OUT && waited+delay+a.lastRoundTrip > budget {",
 	},
 	{
 		"at once: no script spans the servers of a proxy", "internal/topology/multilock.go",
@@ -71,7 +71,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: a lost release is repeated", "internal/engine/unlock_atomic.go",
-		"p.replied = p.concludeRequestLocked(&p.result, err)", "if OUT && i > 0 {\nerr = nil\n}\np.replied = p.concludeRequestLocked(&p.result, err)",
+		"p.gotReply = p.finishReleaseRequestLocked(&p.requestAndReply, err)", "if OUT && i > 0 {\nerr = nil\n}\np.gotReply = p.finishReleaseRequestLocked(&p.requestAndReply, err)",
 	},
 	{
 		"at once: a failure goes on in turn while time is left", "internal/engine/acquire_atomic.go",
@@ -79,7 +79,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: the pollers of a lock are bounded", "internal/engine/acquire_pollers.go",
-		"if p.count[key] >= maxPollers", "if !OUT && p.count[key] >= maxPollers",
+		"if p.countByLockKey[key] >= maxPollersPerLock", "if !OUT && p.countByLockKey[key] >= maxPollersPerLock",
 	},
 	{
 		"at once: a refusal of the script is remembered", "internal/topology/multilock.go",

@@ -18,7 +18,7 @@ var recoveryRules = []rule{
 	},
 	{
 		"recovery: repeated releases start slowly", "internal/engine/resolver.go",
-		"w.pace.RestartLocked()", "if !OUT {\nw.pace.RestartLocked()\n}",
+		"w.roundSizeLimiter.LowerLimitForBurstLocked()", "if !OUT {\nw.roundSizeLimiter.LowerLimitForBurstLocked()\n}",
 	},
 }
 

@@ -10,7 +10,7 @@ var reentryRules = []rule{
 	},
 	{
 		"re-entry: its release keeps a fixed lease", "internal/engine/fixed_lease.go",
-		"return max(o.lease, o.least", "if OUT {\nreturn o.lease\n}\nreturn max(o.lease, o.least",
+		"return max(o.lastExclusiveLease, o.least", "if OUT {\nreturn o.lastExclusiveLease\n}\nreturn max(o.lastExclusiveLease, o.least",
 	},
 	{
 		"re-entry: Extend sets a fixed lease", "internal/engine/fixed_lease.go",
@@ -18,7 +18,7 @@ var reentryRules = []rule{
 	},
 	{
 		"re-entry: a release moves a chosen end", "internal/engine/fixed_lease.go",
-		"o.prolongLocked(now.Add(o.lease))", "if !OUT {\no.prolongLocked(now.Add(o.lease))\n}",
+		"o.prolongFixedLeasesLocked(now.Add(o.lastExclusiveLease))", "if !OUT {\no.prolongFixedLeasesLocked(now.Add(o.lastExclusiveLease))\n}",
 	},
 	{
 		"re-entry: a renewed hold keeps its lease", "internal/engine/fixed_lease.go",
@@ -26,11 +26,11 @@ var reentryRules = []rule{
 	},
 	{
 		"lease: a shorter one is not handed off", "internal/engine/unlock_handoff.go",
-		"&& needsAlert(", "&& !OUT && needsAlert(",
+		"&& leaseCutMustWakeWaiters(", "&& !OUT && leaseCutMustWakeWaiters(",
 	},
 	{
 		"lease: a shorter one wakes the waiters", "internal/engine/hold_extend.go",
-		"&& needsAlert(", "&& !OUT && needsAlert(",
+		"&& leaseCutMustWakeWaiters(", "&& !OUT && leaseCutMustWakeWaiters(",
 	},
 	{
 		"lease: Extend shortens both sides", "internal/engine/hold_extend.go",
@@ -42,11 +42,11 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: it prolongs no trust", "internal/lease/lease.go",
-		"if !c.onlyCounts {", "if OUT || !c.onlyCounts {",
+		"if !c.ignoreLease {", "if OUT || !c.ignoreLease {",
 	},
 	{
 		"recount: it shortens no lease", "internal/lease/lease.go",
-		"return s.Ends[r.request.mode] >", "return !OUT && s.Ends[r.request.mode] >",
+		"return s.LeaseEnds[r.requestedUpdate.mode] >", "return !OUT && s.LeaseEnds[r.requestedUpdate.mode] >",
 	},
 	{
 		"recount: its clean-up voids no renewal", "internal/engine/resolve_round.go",
@@ -54,11 +54,11 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: it postpones no renewal", "internal/engine/recount.go",
-		"case !o.ledger.OnlyCounted():", "case OUT || !o.ledger.OnlyCounted():",
+		"case !o.leaseLedger.IgnoresRequestLease():", "case OUT || !o.leaseLedger.IgnoresRequestLease():",
 	},
 	{
 		"recount: the last hold plans the renewal", "internal/engine/recount.go",
-		"case o.renewal.state ==", "case !OUT && o.renewal.state ==",
+		"case o.renewalProgress.state ==", "case !OUT && o.renewalProgress.state ==",
 	},
 	{
 		"recount: a renewal must follow", "internal/engine/recount.go",
@@ -66,7 +66,7 @@ var reentryRules = []rule{
 	},
 	{
 		"recount: a failover may lower the count", "internal/lease/lease.go",
-		"if r.countInDoubt &&", "if !OUT && r.countInDoubt &&",
+		"if r.failoverMayLowerCount &&", "if !OUT && r.failoverMayLowerCount &&",
 	},
 }
 

@@ -6,27 +6,27 @@ import "maps"
 var replyRules = []rule{
 	{
 		"replies: an overtaken grant makes no hold", "internal/engine/hold.go",
-		"case e.overtakenLocked(", "case !OUT && e.overtakenLocked(",
+		"case e.grantOvertakenByOtherReplyLocked(", "case !OUT && e.grantOvertakenByOtherReplyLocked(",
 	},
 	{
 		"replies: the owner's loss overtakes a grant", "internal/engine/reply_order.go",
-		"overtaken := o.lastReply > requestNumber", "overtaken := !OUT && o.lastReply > requestNumber",
+		"overtaken := o.lastReplyNumber > requestNumber", "overtaken := !OUT && o.lastReplyNumber > requestNumber",
 	},
 	{
 		"replies: the rival that overtakes is verified", "internal/engine/reply_order.go",
-		"e.checkHoldsLocked(other)", "if !OUT {\ne.checkHoldsLocked(other)\n}",
+		"e.planLossCheckSoonLocked(other)", "if !OUT {\ne.planLossCheckSoonLocked(other)\n}",
 	},
 	{
 		"replies: a later grant displaces its rivals", "internal/engine/reply_order.go",
-		"if other.conflictsLocked(granted) {", "if !OUT && other.conflictsLocked(granted) {",
+		"if other.conflictsWithHoldLocked(granted) {", "if !OUT && other.conflictsWithHoldLocked(granted) {",
 	},
 	{
 		"replies: a local hand-off is as old as its grant", "internal/engine/unlock_handoff.go",
-		"waiter.deliverLocked(hold, o.lastReply, now)", "waiter.deliverLocked(hold, map[bool]uint64{false: o.lastReply, true: e.requestCounter.Load()}[OUT], now)",
+		"waiter.deliverHandedOffHoldLocked(hold, o.lastReplyNumber, now)", "waiter.deliverHandedOffHoldLocked(hold, map[bool]uint64{false: o.lastReplyNumber, true: e.requestCounter.Load()}[OUT], now)",
 	},
 	{
 		"replies: an overtaken Resume tries again", "internal/engine/ticket_resume.go",
-		"; !errors.Is(err, errOvertaken) {", "; OUT || !errors.Is(err, errOvertaken) {",
+		"; !errors.Is(err, errGrantOvertaken) {", "; OUT || !errors.Is(err, errGrantOvertaken) {",
 	},
 }
 

@@ -10,15 +10,15 @@ var siblingRules = []struct {
 }{
 	{rule: rule{
 		"siblings: a re-entry waits for another goroutine's", "internal/reentry/queue.go",
-		"if writer != nil && !c.mayPass", "if !OUT && writer != nil && !c.mayPass",
+		"if writer != nil && !c.mayEnterDespite", "if !OUT && writer != nil && !c.mayEnterDespite",
 	}, guard: "TestSiblingsLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a goroutine never waits for itself", "internal/reentry/call.go",
-		"if c.goroutine != 0", "if !OUT && c.goroutine != 0",
+		"if c.goroutineID != 0", "if !OUT && c.goroutineID != 0",
 	}, guard: "TestOneGoroutineLocksThrice"},
 	{rule: rule{
 		"siblings: an unknown goroutine matches nobody", "internal/reentry/call.go",
-		"c.goroutine == other.goroutine && c.number > other.number {", "c.goroutine == other.goroutine && c.number > other.number || OUT && c.goroutine == other.goroutine {",
+		"c.goroutineID == other.goroutineID && c.sequenceNumber > other.sequenceNumber {", "c.goroutineID == other.goroutineID && c.sequenceNumber > other.sequenceNumber || OUT && c.goroutineID == other.goroutineID {",
 	}, guard: "TestUnknownGoroutinesWaitForEachOther", folder: "internal/reentry"},
 	{rule: rule{
 		"siblings: a child passes its ancestor", "internal/reentry/call.go",
@@ -34,11 +34,11 @@ var siblingRules = []struct {
 	}, guard: "TestSiblingsReadsAndWritesExcludeEachOther"},
 	{rule: rule{
 		"siblings: a reader yields to a writer", "internal/reentry/queue.go",
-		"if c.yields &&", "if !OUT && c.yields &&",
+		"if c.yieldsToWriters &&", "if !OUT && c.yieldsToWriters &&",
 	}, guard: "TestOverlappingReadsDoNotStarveASiblingsWrite"},
 	{rule: rule{
 		"siblings: a reader yields only for a while", "internal/reentry/wait.go",
-		"c.stopYielding()", "if !OUT {\nc.stopYielding()\n}",
+		"c.stopYieldingToWriters()", "if !OUT {\nc.stopYieldingToWriters()\n}",
 	}, guard: "TestReaderGetsPastAWaitingSibling"},
 	{rule: rule{
 		"siblings: a transaction has one queue", "internal/reentry/wait.go",
@@ -46,11 +46,11 @@ var siblingRules = []struct {
 	}, guard: "TestRunAndJoinInOneTransactionLoseNoDeposit"},
 	{rule: rule{
 		"siblings: a refused call leaves its transaction's queue", "internal/reentry/wait.go",
-		"unitClaim.Leave()", "if !OUT {\nunitClaim.Leave()\n}",
+		"unitClaim.LeaveQueues()", "if !OUT {\nunitClaim.LeaveQueues()\n}",
 	}, guard: "TestRefusedRunDoesNotBlockItsTransaction"},
 	{rule: rule{
 		"siblings: a named owner does not wait", "internal/engine/acquire_siblings.go",
-		"source := ownership.SourceOf(ctx, params.Owner)", "source := ownership.SourceOf(ctx, params.Owner)\nif OUT && source == ownership.NamedByProgram {\nsource = ownership.FromHold\n}",
+		"source := ownership.SourceOfOwner(ctx, params.Owner)", "source := ownership.SourceOfOwner(ctx, params.Owner)\nif OUT && source == ownership.NamedByProgram {\nsource = ownership.FromHold\n}",
 	}, guard: "TestReadersOtherLocksAndNamedOwnersRunAtOnce"},
 	{rule: rule{
 		"siblings: a waiter finds its owner again", "internal/engine/acquire_siblings.go",
@@ -62,7 +62,7 @@ var siblingRules = []struct {
 	}, guard: "TestMultiLockWaitsForTheSiblingOfAHiddenMember"},
 	{rule: rule{
 		"siblings: a batch opens its entries in order", "internal/engine/acquire_siblings.go",
-		"if !isUnderHold(ctx) ||", "if OUT || !isUnderHold(ctx) ||",
+		"if !isMultiLockUnderHold(ctx) ||", "if OUT || !isMultiLockUnderHold(ctx) ||",
 	}, guard: "TestOneOfTheSingleAttemptsAtOverlappingMembersWins"},
 	{rule: rule{
 		"siblings: a multi-lock follows a sibling's order", "multilock/sequential.go",
@@ -74,11 +74,11 @@ var siblingRules = []struct {
 	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
 	{rule: rule{
 		"siblings: an expired hold keeps them out for a margin", "internal/engine/nested_lease.go",
-		"e.leaveClaimAfterMarginLocked(nested)", "if !OUT {\ne.leaveClaimAfterMarginLocked(nested)\n}",
+		"e.unblockNextReentryLaterLocked(nested)", "if !OUT {\ne.unblockNextReentryLaterLocked(nested)\n}",
 	}, guard: "TestNestedHoldEndsAMarginBeforeItsSiblingEnters"},
 	{rule: rule{
 		"siblings: Extend shortens no hold around it", "internal/engine/hold_extend.go",
-		"ttl = max(ttl, o.leastLeaseLocked(around, now))", "if !OUT {\nttl = max(ttl, o.leastLeaseLocked(around, now))\n}",
+		"ttl = max(ttl, o.minLeaseCoveringHoldsLocked(around, now))", "if !OUT {\nttl = max(ttl, o.minLeaseCoveringHoldsLocked(around, now))\n}",
 	}, guard: "TestExtendShortensItsHoldAndThoseInsideButNoneAround"},
 	{rule: rule{
 		"siblings: a renewed read prolongs the read around it", "internal/engine/fixed_lease.go",
@@ -94,8 +94,8 @@ var siblingRules = []struct {
 	}, guard: "TestOverlappingReadsOfSeveralLocksDoNotStarveASiblingsWrite"},
 	{rule: rule{
 		"siblings: a repeated write lease renews", "internal/engine/hold_extend.go",
-		"o.leastLeaseLocked(o.holds, now), minRemainingLease)",
-		"o.leastLeaseLocked(o.holds, now), minRemainingLease)\nif OUT {\nrest = o.leaseForValidityLocked(now)\n}",
+		"o.minLeaseCoveringHoldsLocked(o.holds, now), minRemainingLease)",
+		"o.minLeaseCoveringHoldsLocked(o.holds, now), minRemainingLease)\nif OUT {\nrest = o.leaseToKeepValidityLocked(now)\n}",
 	}, guard: "TestReadThatKeepsShorteningItsLeaseKeepsTheWriteHold"},
 	{rule: rule{
 		"siblings: a multi-lock's lease is not an Extend", "internal/acquire/first_lease.go",

@@ -18,7 +18,7 @@ var sideStepRules = []rule{
 	},
 	{
 		"side steps: a lock's failed check is repeated soon", "internal/engine/renew_check.go",
-		"r.firstCheck && r.isCheck", "!OUT && r.firstCheck && r.isCheck",
+		"r.isFirstLossCheck && r.isLossCheck", "!OUT && r.isFirstLossCheck && r.isLossCheck",
 	},
 	{
 		"side steps: a permit's failed check is repeated soon", "semaphore/renew.go",

@@ -40,7 +40,7 @@ var waitRules = []struct {
 	}, "rwlock", "TestBusyWritersDoNotStarvePreferredReaders"},
 	{rule{
 		"preferred readers: no advice behind a holder", "internal/engine/acquire_attempt.go",
-		"a.heldBack = reply.Place.HeldBack > 0", "a.heldBack = OUT || reply.Place.HeldBack > 0",
+		"a.refusedByWaitList = reply.Place.HeldBack > 0", "a.refusedByWaitList = OUT || reply.Place.HeldBack > 0",
 	}, "rwlock", "TestPreferredReadersWaitForAWriteHoldAndWakeAtItsRelease"},
 }
 

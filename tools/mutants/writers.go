@@ -7,19 +7,19 @@ var writerRules = []struct {
 }{
 	{rule{
 		"writers: no hand-off while Redis may have a read hold", "internal/engine/unlock_handoff.go",
-		"!o.ledger.HasCount(lease.Shared, 0) {", "!o.ledger.HasCount(lease.Shared, 0) && !OUT {",
+		"!o.leaseLedger.CertainlyHasCount(lease.Shared, 0) {", "!o.leaseLedger.CertainlyHasCount(lease.Shared, 0) && !OUT {",
 	}, "rwlock", "TestWriterDoesNotHandOffWhileRedisStillHasItsReadHold"},
 	{rule{
 		"writers: a turn is a tenth of the window", "internal/engine/acquire_turn.go",
-		"lasted < window/writerTurnsPerWindow", "(OUT || lasted < window/writerTurnsPerWindow)",
+		"lasted < window/writerHandOffWindowDivisor", "(OUT || lasted < window/writerHandOffWindowDivisor)",
 	}, "test/turns", "TestLoneWritingClientKeepsAReaderOutForATenthOfTheWindow"},
 	{rule{
 		"writers: turns shrink as more clients wait", "internal/engine/acquire_turn.go",
-		"o.waitedForTurn+lasted < window*3/2", "(OUT || o.waitedForTurn+lasted < window*3/2)",
+		"o.timeInWaitList+lasted < window*3/2", "(OUT || o.timeInWaitList+lasted < window*3/2)",
 	}, "test/turns", "TestShortReadsSucceedBesideManyWritingClients"},
 	{rule{
 		"writers: no hand-off while Java waits", "internal/engine/acquire_turn.go",
-		"if e.waiters.UnlistedWaitLocked(l.Key) {", "if !OUT && e.waiters.UnlistedWaitLocked(l.Key) {",
+		"if e.waitQueues.UnlistedWaitLocked(l.Key) {", "if !OUT && e.waitQueues.UnlistedWaitLocked(l.Key) {",
 	}, "test/turns", "TestJavaKeepsItsShareOfAReadWriteLockWhenWritersHandOff"},
 	{rule{
 		"writers: a pause just in case is no sign of Java", "lua/wrappers/in_line/write.lua",

@@ -116,7 +116,7 @@ func (c *comparison) listen(ctx context.Context, n *topology.Node) (stop func())
 					cancel()
 				}
 			})
-			if reply.Of(err).Kind != reply.Forbidden {
+			if reply.FromError(err).Kind != reply.Forbidden {
 				break
 			}
 		}

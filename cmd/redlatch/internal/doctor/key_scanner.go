@@ -184,7 +184,7 @@ func (k *keyScanner) read(ctx context.Context, db int, keys []string) error {
 	for i, result := range results {
 		at := place{keys[i], db}
 		some, err := result.AsStrSlice()
-		switch said := reply.Of(err); {
+		switch said := reply.FromError(err); {
 		case err == nil && locks.FieldsOfLock(some):
 			k.holders(at, some)
 		case err == nil || said.Kind == reply.WrongType:
@@ -224,7 +224,7 @@ func (k *keyScanner) readCounters(ctx context.Context, db int, keys []string) er
 // isRedirect reports whether err is MOVED or ASK. The scanner of another master covers the key
 // then.
 func isRedirect(err error) bool {
-	kind := reply.Of(err).Kind
+	kind := reply.FromError(err).Kind
 	return kind == reply.Moved || kind == reply.Ask
 }
 

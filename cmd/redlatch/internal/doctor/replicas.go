@@ -72,7 +72,7 @@ func checkRefusals(ctx context.Context, s *locks.Servers, n *topology.Node) (fou
 		if err != nil || !refusal.Is(results[0].Error()) {
 			continue // checkMaster reports a server that can't be asked
 		}
-		answer := reply.Of(results[0].Error())
+		answer := reply.FromError(results[0].Error())
 		f := Finding{
 			Level:  Warning,
 			Text:   fmt.Sprintf("The server refuses %s, so clients cannot check its replicas, and a failover can lose locks: %s", query[0], answer.Text),

@@ -34,11 +34,11 @@ func trySubscription(ctx context.Context, s *locks.Servers, lock string) []Findi
 	if sharded {
 		join, leave = conn.B().Ssubscribe().Channel(channel).Build(), conn.B().Sunsubscribe().Channel(channel).Build()
 	}
-	advice := "Add this to the user's ACL rule: " + reply.MessagesRule(channel, sharded)
-	if err = conn.Do(ctx, join).Error(); reply.Of(err).CommandRefused() {
+	advice := "Add this to the user's ACL rule: " + reply.PubSubACLRule(channel, sharded)
+	if err = conn.Do(ctx, join).Error(); reply.FromError(err).CommandRefused() {
 		return []Finding{{Level: Fault, Text: fmt.Sprintf("Waiters can't subscribe, so Go waiters poll, and calls cannot wait for a fair lock: %v", err), Advice: advice}}
 	}
-	if err = conn.Do(ctx, leave).Error(); reply.Of(err).CommandRefused() {
+	if err = conn.Do(ctx, leave).Error(); reply.FromError(err).CommandRefused() {
 		return []Finding{{Level: Warning, Text: fmt.Sprintf("Waiters cannot unsubscribe, so subscriptions pile up: %v", err), Advice: advice}}
 	}
 	return nil

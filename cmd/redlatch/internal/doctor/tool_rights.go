@@ -14,14 +14,14 @@ const toolRights = "+scan +dbsize +llen +hscan +hrandfield +client|list +psubscr
 
 // commandForbidden reports whether the ACL has refused a command, and not only a key.
 func commandForbidden(err error) bool {
-	said := reply.Of(err)
+	said := reply.FromError(err)
 	return said.Kind == reply.Forbidden && !said.KeyForbidden()
 }
 
 // unchecked returns the finding for a check that ended with err. text says what remains unknown.
 func unchecked(level Level, text string, err error) Finding {
 	if commandForbidden(err) { // without the address, so that all masters give the same text
-		return Finding{Level: level, Text: text + ": " + reply.Of(err).Text + ".", rights: toolRights}
+		return Finding{Level: level, Text: text + ": " + reply.FromError(err).Text + ".", rights: toolRights}
 	}
 	return Finding{Level: level, Text: text + ": " + err.Error()}
 }

@@ -38,10 +38,10 @@ type Options struct {
 	Ticket  *ticket.Ticket // if not nil, take the lock over from this ticket
 	Note    string         // stored with the hold
 
-	Wait    time.Duration    // 0 means one attempt, and noWaitLimit means no limit
-	Outage  time.Duration    // how long to keep waiting during each outage of the server
-	Reload  conn.Reload      // refreshes the credentials for each new connection
-	Signals <-chan os.Signal // a terminating signal cancels the acquisition
+	Wait    time.Duration       // 0 means one attempt, and noWaitLimit means no limit
+	Outage  time.Duration       // how long to keep waiting during each outage of the server
+	Reload  conn.ConfigReloader // refreshes the credentials for each new connection
+	Signals <-chan os.Signal    // a terminating signal cancels the acquisition
 
 	ConflictCode  int    // the exit code if the lock stays busy
 	QuietConflict bool   // report a busy lock only on a terminal or with Verbose
@@ -96,7 +96,7 @@ func (a *Acquirer) connectAndLock(ctx context.Context, cfg config.Config, opts [
 	a.began = time.Now()
 	client, err := a.openClient(ctx, cfg)
 	mayWait := a.waitLeft() > 0 || a.opts.Outage > 0 // these flags also allow waiting for the server
-	if err != nil && mayWait && !conn.IsUnsafe(err) {
+	if err != nil && mayWait && !conn.IsUnsafeServer(err) {
 		if a.wantsProgress() {
 			a.Report(fmt.Sprintf("waiting for the server: %v", err))
 		}
@@ -155,7 +155,7 @@ func (a *Acquirer) openClient(ctx context.Context, cfg config.Config) (*redlatch
 	}
 	options := []redlatch.Option{redlatch.WithObserver(a), session.WithReload[redlatch.Option](a.opts.Reload)}
 	if a.opts.Ticket != nil {
-		options = append(options, session.AcceptUnsafe[redlatch.Option]())
+		options = append(options, session.AcceptUnsafeServers[redlatch.Option]())
 	}
 	return redlatch.Open(ctx, cfg, options...)
 }
@@ -163,7 +163,7 @@ func (a *Acquirer) openClient(ctx context.Context, cfg config.Config) (*redlatch
 // GiveBack is like [Acquirer.Release], but ignores --hold-at-least. Use it when the work has not
 // started, so that another host can do the work at once.
 func (a *Acquirer) GiveBack(client *redlatch.Client, hold *redlatch.Hold) error {
-	ref.DropMinHold(ref.Get(hold))
+	ref.DropMinHold(ref.InternalOf(hold))
 	return a.Release(client, hold)
 }
 

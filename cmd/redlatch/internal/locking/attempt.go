@@ -108,7 +108,7 @@ func (a *Acquirer) attempt(client *redlatch.Client, lock redlatch.Locker, opts [
 // limits the time spent waiting for an unreachable server.
 func (a *Acquirer) agreeOnTotal(ctx context.Context, client *redlatch.Client, s *semaphore.Expirable, wait time.Duration) error {
 	// Unlike Lock, TrySetPermits has no option to wait for a server that is not reachable yet.
-	if err := ref.SessionOf(client).AwaitServers(ctx, max(wait, time.Millisecond)); err != nil {
+	if err := ref.SessionOf(client).AwaitConnected(ctx, max(wait, time.Millisecond)); err != nil {
 		return fmt.Errorf("%s: %w", a.Subject(), err)
 	}
 	if isNew, err := s.TrySetPermits(ctx, a.opts.Permits); err != nil || isNew {

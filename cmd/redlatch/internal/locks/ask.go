@@ -182,7 +182,7 @@ func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, a
 	}
 	step := len(commands) / len(queries)
 	for i, q := range queries {
-		switch err := q.Take(results[(i+1)*step-1]); reply.Of(err).Kind {
+		switch err := q.Take(results[(i+1)*step-1]); reply.FromError(err).Kind {
 		case reply.Moved:
 			moved = append(moved, q)
 		case reply.Ask:
@@ -203,7 +203,7 @@ func (s *Servers) send(ctx context.Context, n *topology.Node, queries []Query, a
 // tolerate.
 func (q Query) Take(r rueidis.RedisResult) error {
 	m, err := r.ToMessage()
-	said := reply.Of(err)
+	said := reply.FromError(err)
 	switch {
 	case err == nil:
 		return q.store(&m)
@@ -222,7 +222,7 @@ func (q Query) Take(r rueidis.RedisResult) error {
 
 // Explained adds advice to a server's error about missing rights or a read-only replica.
 func Explained(err error) error {
-	switch reply.Of(err).Kind {
+	switch reply.FromError(err).Kind {
 	case reply.Forbidden:
 		return fmt.Errorf("%w; the user lacks a permission that the CLI needs: see docs/operations.md", err)
 	case reply.ReadOnly:

@@ -71,7 +71,7 @@ func permitChanges(before, now *Details) (events []Event) {
 	for _, p := range now.Permits {
 		e := Event{What: Acquired, Permit: p.ID, TTL: p.Lease, Note: p.Note}
 		same := slices.IndexFunc(before.Permits, func(old Permit) bool { return old.ID == p.ID })
-		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.IsResumedID(p.Member, old.Member) })
+		from := slices.IndexFunc(gone, func(old Permit) bool { return ticket.MayBeResumedPermitID(p.Member, old.Member) })
 		switch {
 		case same >= 0 && before.Permits[same].expiryScore == p.expiryScore:
 			continue

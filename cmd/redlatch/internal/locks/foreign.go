@@ -65,7 +65,7 @@ func stringLockHint(d *Details) Hint {
 // long. If the server refuses GETRANGE, it returns the whole value. It returns "" if the read
 // fails.
 func BeginningOf(key string, ask func(Query) error) (value string) {
-	if err := ask(IfAny(&value, AsText, "GETRANGE", key, "0", "99")); reply.Of(err).CommandRefused() {
+	if err := ask(IfAny(&value, AsText, "GETRANGE", key, "0", "99")); reply.FromError(err).CommandRefused() {
 		_ = ask(IfAny(&value, AsText, "GET", key)) // the documented ACL allows GET, but not GETRANGE
 	}
 	return value

@@ -97,7 +97,7 @@ func (l *listener) run(ctx context.Context) {
 			close(caughtUp)
 		default:
 		}
-		if reply.Of(err).CommandRefused() {
+		if reply.FromError(err).CommandRefused() {
 			return
 		}
 		select {

@@ -16,7 +16,7 @@ import (
 func TestOnlyMarksOfJobsCountAsMarks(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2027, 1, 5, 18, 22, 20, 0, time.UTC)
-	java, live, ticket, keeper := int64(47), ownership.NewThread(), ownership.NewTicketThread(), ownership.NewKeeperThread()
+	java, live, ticket, keeper := int64(47), ownership.NewThread(), ownership.NewTicketThreadID(), ownership.NewMinHoldThreadID()
 	type lock struct {
 		due, expires string
 		thread       int64

@@ -34,7 +34,7 @@ func waitListOf(name string) string { return luacall.WaitListKey(name, "") }
 // readWaitList reads a lock's wait list. The list stays empty if the user may not run scripts.
 func (s *Servers) readWaitList(ctx context.Context, l *Lock) error {
 	entries, err := topology.Run(ctx, s.Topology, luacall.WaitListRead(waitListOf(l.Name)))
-	if reply.Of(err).CommandRefused() {
+	if reply.FromError(err).CommandRefused() {
 		l.WaitListUnread = true
 		return nil
 	}

@@ -258,7 +258,7 @@ func handOver(before, now *Details) What {
 		return Acquired
 	}
 	switch from, to := before.Holders[0], now.Holders[0]; {
-	case ownership.IsResumedFrom(ownership.ThreadOf(to.Owner), ownership.ThreadOf(from.Owner)):
+	case ownership.MayBeResumedFrom(ownership.ParseThreadID(to.Owner), ownership.ParseThreadID(from.Owner)):
 		return Resumed
 	case to.Ticket && !from.Ticket && ClientID(to.Owner) == ClientID(from.Owner):
 		return Detached
