@@ -13,6 +13,7 @@ import (
 	"github.com/redlatch/redlatch/fencedlock"
 	"github.com/redlatch/redlatch/internal/testkit/fixture"
 	"github.com/redlatch/redlatch/internal/testkit/redistest"
+	"github.com/redlatch/redlatch/rlock"
 )
 
 const (
@@ -263,4 +264,11 @@ func TestInvalidCallForgetsNoToken(t *testing.T) {
 		require.ErrorIs(t, err, c.why)
 	}
 	requireCounter(t, server, ahead)
+}
+
+func TestHandleOfAnotherKindHasNoTokenToForget(t *testing.T) {
+	t.Parallel()
+	_, client := fixture.StartServer(t)
+	_, err := (&fencedlock.Lock{Handle: rlock.New(client, name).Handle}).ForgetToken(t.Context(), 1)
+	require.ErrorContains(t, err, "no token to forget")
 }
