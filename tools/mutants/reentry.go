@@ -10,11 +10,11 @@ var reentryRules = []rule{
 	},
 	{
 		"re-entry: its release keeps a fixed lease", "internal/engine/fixed_lease.go",
-		"return max(o.lastExclusiveLease, o.least", "if OUT {\nreturn o.lastExclusiveLease\n}\nreturn max(o.lastExclusiveLease, o.least",
+		"return max(o.lastExclusiveLease, o.minLease", "if OUT {\nreturn o.lastExclusiveLease\n}\nreturn max(o.lastExclusiveLease, o.minLease",
 	},
 	{
 		"re-entry: Extend sets a fixed lease", "internal/engine/fixed_lease.go",
-		"|| h.extended", "|| !OUT && h.extended",
+		"|| h.lastExtend", "|| !OUT && h.lastExtend",
 	},
 	{
 		"re-entry: a release moves a chosen end", "internal/engine/fixed_lease.go",
