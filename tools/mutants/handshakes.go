@@ -38,7 +38,7 @@ var handshakeRules = []rule{
 	},
 	{
 		"handshakes: a slow master gets all dialTries", "internal/topology/dial.go",
-		"synchronous, try == dialTries)", "synchronous, try == dialTries || OUT && try == 2 && n.Server.SlowHandshakes.Active())",
+		"synchronous, try == dialTries)", "synchronous, try == dialTries || OUT && try == 2 && n.Server.SlowHandshakes.IsSlow())",
 	},
 }
 

@@ -51,7 +51,7 @@ var multiRules = []rule{
 	{
 		"at once: a grant waits for the replicas", "internal/engine/acquire_atomic_attempt.go",
 		"reply.GrantOfAll, err = session.Commit(&a.requestCtx, s, session.WriteNewGrant, call)",
-		"if OUT {\nreply.GrantOfAll, err = session.Call(&a.requestCtx, s, call)\n} else {\nreply.GrantOfAll, err = session.Commit(&a.requestCtx, s, session.WriteNewGrant, call)\n}",
+		"if OUT {\nreply.GrantOfAll, err = session.RunScript(&a.requestCtx, s, call)\n} else {\nreply.GrantOfAll, err = session.Commit(&a.requestCtx, s, session.WriteNewGrant, call)\n}",
 	},
 	{
 		"at once: a turn that is owed goes through the line", "internal/engine/acquire_atomic_attempt.go",
