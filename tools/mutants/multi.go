@@ -26,7 +26,7 @@ var multiRules = []rule{
 	},
 	{
 		"at once: each fenced member draws from its own counter", "lua/multi/acquire_all.lua",
-		"nextTokenOf(KEYS[i])", "nextTokenOf(KEYS[#KEYS])",
+		"{[2] = KEYS[i]}", "{[2] = KEYS[#KEYS]}",
 	},
 	{
 		"at once: no member is granted without its token", "lua/multi/acquire_all.lua",
