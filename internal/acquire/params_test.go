@@ -40,22 +40,22 @@ var places = []place{
 		"waitParams follows it":        "Wait",
 		"these permits are no members": ofMultiLocks,
 	}},
-	{"internal/engine/unlock_handoff.go", []string{"canHandOffLocallyLocked", "leaseSuitsLocked"}, map[string]string{
+	{"internal/engine/unlock_handoff.go", []string{"canHandOffLocallyLocked", "canInheritLeaseLocked"}, map[string]string{
 		"only a Fresh owner takes over a thread id":  "Owner",
 		"they change the wait, and nothing in Redis": "Wait Member Continues Within Waited",
 		"it has already shortened Lease and MaxHold": "Age",
 		"it concerns only re-entries":                "DefaultLease",
 	}},
 	{"internal/engine/acquire_atomic.go", []string{"AcquireAtomic"}, map[string]string{
-		"the attempts and their events follow them":  "Owner Fresh",
-		"WithDefaults and newHold follow them":       "Lease MaxHold DefaultLease Age",
-		"a multi-lock refuses it":                    "MinHold",
-		"they concern members that are taken singly": "Continues Within Waited",
+		"the attempts and their events follow them":   "Owner Fresh",
+		"ApplyClientDefaults and newHold follow them": "Lease MaxHold DefaultLease Age",
+		"a multi-lock refuses it":                     "MinHold",
+		"they concern members that are taken singly":  "Continues Within Waited",
 	}},
-	{"internal/engine/ticket_resume.go", []string{"takeRelocking"}, map[string]string{
-		"Resume replaces them":                 "Owner Fresh Wait",
-		"WithDefaults and newHold follow them": "Lease MaxHold DefaultLease Age",
-		"they concern only waits and events":   "Member Continues Within Waited",
+	{"internal/engine/ticket_resume.go", []string{"transferFromTicketRelocking"}, map[string]string{
+		"Resume replaces them":                        "Owner Fresh Wait",
+		"ApplyClientDefaults and newHold follow them": "Lease MaxHold DefaultLease Age",
+		"they concern only waits and events":          "Member Continues Within Waited",
 	}},
 }
 
