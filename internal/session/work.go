@@ -13,7 +13,7 @@ const StopGrace = time.Second
 // CountWork tracks the functions that the library runs under a hold, as redlatch.Run does. Pass +1
 // when such a function starts, and -1 when it has returned and its hold is unlocked. Close waits
 // only for these functions, because for any other hold an Unlock may never come. A multi-lock's
-// call can count too, because it releases its members when it fails.
+// Lock call also uses CountWork, so that Close lets it release the members that it has taken.
 func (s *Session) CountWork(delta int) {
 	running := s.funcsRunningUnderHolds.Add(int64(delta))
 	if running == 0 && s.isClosed() {
