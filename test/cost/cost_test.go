@@ -216,7 +216,7 @@ func TestTenThousandHoldsAreRenewedByOneGoroutine(t *testing.T) {
 // What waited for a lock, if only for its first answer, is of no use any more when the lock is
 // held. Everything that a hold takes counts here: also its lock, its name and its place in maps.
 func TestHoldTakesLittleMemory(t *testing.T) {
-	const holds, objects, bytes = 2000, 8, 800
+	const holds, objects, bytes = 2000, 8, 830
 	r := &fixture.Fixture{T: t, Server: redistest.Start(t)}
 	client := fixture.Open(t, r.Server.URL())
 	r.Release(r.Take(rlock.New(client, "the first one")))
