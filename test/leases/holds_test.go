@@ -187,6 +187,7 @@ func (s *sequence) reenter(outer *hold, e entry) (inner *hold) {
 			o = nil
 		}
 		inner = s.add(o, c, e, got)
+		inner.outer = outer
 		if e.reads && inner.owner.has(false) {
 			s.reach("read under a write lock")
 		}

@@ -75,6 +75,7 @@ type hold struct {
 	claim
 	number  int
 	owner   *owner
+	outer   *hold // the hold whose context has taken this one, or nil
 	watched bool
 	missing int     // how many members it lacked at first
 	limit   promise // when its MaxHold stops the watchdog; zero without a MaxHold
@@ -241,7 +242,7 @@ func (o *owner) expire(c call, h *hold, rule reentry) {
 }
 
 // ownEnd returns when a hold inside an exclusive hold ends by itself: with its own fixed lease or
-// WithMaxHold, or with those of a later hold on its side.
+// WithMaxHold, or with those of a later hold on its side, unless that hold is a sibling's read.
 func (h *hold) ownEnd() (p promise) {
 	isWriter := func(other *hold) bool { return !other.reads && !other.ended }
 	forever := promise{never, never, never}
@@ -250,7 +251,7 @@ func (h *hold) ownEnd() (p promise) {
 	}
 	for _, later := range h.owner.holds[len(h.earlier()):] {
 		switch {
-		case later.reads != h.reads:
+		case later.reads != h.reads, later.reads && !later.isWithin(h):
 		case later.ownLimit:
 			end := later.limit.least.Add(watchdog)
 			p = longer(p, promise{end, end, never})
@@ -264,6 +265,9 @@ func (h *hold) ownEnd() (p promise) {
 	}
 	return p
 }
+
+// isWithin reports whether h is the other hold, or was taken inside it.
+func (h *hold) isWithin(other *hold) bool { return h != nil && (h == other || h.outer.isWithin(other)) }
 
 // shortestRestart returns the shortest lease that a release can set.
 func (o *owner) shortestRestart() time.Duration {
