@@ -34,7 +34,7 @@ func count(relay *redistest.Relay) *sent {
 		if cmd[0] == "WAIT" {
 			s.waits.Add(1)
 		}
-		if acquiresAll(cmd) || acquiresAll(cmd) || releasesAll(cmd) {
+		if acquiresAll(cmd) || releasesAll(cmd) {
 			s.atOnce.Add(1)
 		}
 		return redistest.Pass()
@@ -210,7 +210,7 @@ func TestAddressThatMayShareKeysOutGetsAScriptForEachMember(t *testing.T) {
 			virtually(t, func(r *fixture.Fixture) {
 				var atOnce atomic.Bool
 				r.Relay.OnRequest(func(cmd []string) redistest.Action {
-					atOnce.CompareAndSwap(false, acquiresAll(cmd) || acquiresAll(cmd) || releasesAll(cmd))
+					atOnce.CompareAndSwap(false, acquiresAll(cmd) || releasesAll(cmd))
 					return hook(cmd)
 				})
 				r.Server.Do(r, "SCRIPT", "FLUSH")
