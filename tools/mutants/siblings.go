@@ -106,6 +106,14 @@ var siblingRules = []struct {
 		"return f.buildIfMissing(ctx, get, build)",
 		"\nif OUT {\nreturn f.callWithTimeout(ctx, build)\n}\nreturn f.buildIfMissing(ctx, get, build)",
 	}, guard: "TestSiblingsBuildAValueOnce"},
+	{rule: rule{
+		"siblings: a nested grant can arrive too late", "internal/engine/acquire_attempt.go",
+		"err == nil && a.nestedLeaseExpiredLocked", "!OUT && err == nil && a.nestedLeaseExpiredLocked",
+	}, guard: "TestNestedCallFailsIfItsReplyOutlastsItsLease"},
+	{rule: rule{
+		"siblings: a read does not prolong a sibling's read", "internal/engine/nested_lease.go",
+		"end = max(end, innerEnds[call])", "end = max(end, innerEnds[call])\nif OUT {\nend = max(end, innerEnds[nil])\n}",
+	}, guard: "TestSiblingsRenewedReadDoesNotProlongAnAbandonedRead"},
 }
 
 func init() {
