@@ -116,6 +116,8 @@ type sequence struct {
 	mu    sync.Mutex
 	holds []*hold // guarded by mu
 	err   error   // guarded by mu: the first promise that was broken
+
+	extendedTo time.Time // the end of the lease that the latest Extend has asked for
 }
 
 type owner struct {
@@ -291,6 +293,9 @@ func (s *sequence) enter(o owner, kind string, lease, wait time.Duration, alone 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.Hold = got
+	if !alone && !s.extendedTo.IsZero() && s.extendedTo.Before(h.ownEnd) { // an Extend around h may run later
+		h.ownEnd = s.extendedTo
+	}
 	s.holds = append(s.holds, h)
 	if outer != nil && s.tooEarly(protection{atLeast: until}, outer.ValidUntil()) {
 		s.err = fmt.Errorf("an entry has shortened the lease from %v to %v", time.Until(until), time.Until(outer.ValidUntil()))
@@ -302,6 +307,7 @@ func (s *sequence) mayShorten(o redlatch.Owner, lease time.Duration) {
 	end := time.Now().Add(lease)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.extendedTo = end
 	for _, h := range s.holds {
 		if h.Owner() == o && end.Before(h.ownEnd) {
 			h.ownEnd = end
