@@ -327,3 +327,14 @@ func TestHurriedCallsThatGetNoCreditDoNotShortenTheBudget(t *testing.T) {
 	}
 	assert.Equal(t, time.Second, w.sizer.budget())
 }
+
+func TestFirstCallWeighsNoMoreThanTheNextCalls(t *testing.T) {
+	t.Parallel()
+	w, now := New(false, lease), clock.Instant(time.Minute)
+	w.Take(now, 100*ms)
+	for range 8 {
+		w.Take(now, time.Second)
+	}
+	assert.InDelta(t, 500*ms, w.sizer.budget(), float64(ms))
+	assert.InDelta(t, 900*ms, w.sizer.tolerance(now), float64(ms))
+}

@@ -33,8 +33,9 @@ var (
 		"plain": {99, 387}, "fair": {44, 475}, "fenced": {49}, "read": {64}, "write": {76, 328},
 		"grouped": {6, 470}, "multi": {53}, "permit": {80},
 	}
-	// These seeds fail if the harmonic mean of the calls' times judges an idle server.
-	chosenMixes = map[string][]uint64{"fair": {10}, "fenced": {49}, "multi": {53}}
+	// These seeds fail if the harmonic mean of the calls' times judges an idle server. The last seed
+	// fails if a client's first call outweighs its next calls.
+	chosenMixes = map[string][]uint64{"fair": {10}, "fenced": {49}, "multi": {53}, "write": {588548589}}
 	// These seeds fail if shedding begins after two lost calls, and takes the longest hold for the
 	// usual hold. Readers are never shed.
 	chosenContentions = map[string][]uint64{
