@@ -190,7 +190,7 @@ func TestDoctorWarnsOfDeadSentinelsUntilTheyAreForgotten(t *testing.T) {
 	once := func(alive string, addresses ...string) (stdout string) {
 		fixture.Until(t, func() bool {
 			_, stdout, _ = here(t, "doctor", "--no-trial", "--sentinel", servers.MasterName(), "--redis", strings.Join(addresses, ","))
-			return strings.Contains(stdout, "Sentinels that are alive: "+alive)
+			return strings.Contains(stdout, "Live sentinels: "+alive)
 		}, alive)
 		return stdout
 	}

@@ -26,7 +26,7 @@ A ticket contains the lock's name in Redis but not the servers, so specify them
 as you would for acquire.
 
 The exit code is 0 if the lock was freed, 64 if the ticket is damaged, and 76 if
-the ticket holds nothing: it was already used, its lease expired, or it belongs
+the ticket is not valid: it was already used, its lease expired, or it belongs
 to another server or database. After exit code 69, it is safe to retry.`,
 		Example: "  redlatch release \"$ticket\"\n  redlatch release - < ticket.txt",
 		RunE:    func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), std, args[0]) },

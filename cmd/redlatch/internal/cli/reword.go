@@ -38,7 +38,7 @@ var messagePhrases = []string{
 // allowedPhrases has the same kind of pairs for config.FieldError.Allowed.
 var allowedPhrases = []string{
 	"Username and Password", "--username and --password-file",
-	"Password or in the address, or with Credentials", "--password-file or in the address",
+	"Password, Credentials or the address", "--password-file or the address",
 	"rediss stands for ssl=True", "rediss stands for ssl=True, and rediss://host:port with --password-file works too",
 }
 

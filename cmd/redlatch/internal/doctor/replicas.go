@@ -121,7 +121,7 @@ func checkSentinels(ctx context.Context, s *locks.Servers) Finding {
 // judgeSentinels returns a warning unless more than half of the sentinels are alive. Exactly half
 // is enough to confirm a write, but not enough for a failover.
 func judgeSentinels(alive, voters int) Finding {
-	text := fmt.Sprintf("Sentinels that are alive: %d of the %d that are known or configured.", alive, voters)
+	text := fmt.Sprintf("Live sentinels: %d of the %d that are known or configured.", alive, voters)
 	switch {
 	case 2*alive > voters:
 		return Finding{Level: Fine, Text: text}
