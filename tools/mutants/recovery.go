@@ -18,7 +18,7 @@ var recoveryRules = []rule{
 	},
 	{
 		"recovery: an abandoned request does not look late", "internal/window/window.go",
-		"least <= min(c.callTime, maxBudget)/2", "!OUT && least <= min(c.callTime, maxBudget)/2",
+		"waited <= max(pingTrip,", "!OUT && waited <= max(pingTrip,",
 	},
 	{
 		"recovery: only calls with a credit size the window", "internal/window/window.go",
