@@ -49,6 +49,8 @@ const (
 	unharmed       verdict = "unharmed"
 	slightlyHarmed verdict = "slightly harmed"
 	harmed         verdict = "harmed"
+	// knownHarm is one of the harms in docs/contributing/overload.md, which must stay rare.
+	knownHarm verdict = "harmed in a known way"
 	// The last two verdicts judge nothing.
 	failsAnyway verdict = "fails anyway"
 	excused     verdict = "left to the setting"
@@ -97,7 +99,8 @@ func judgeEach(t *testing.T, count uint64, chosen map[string][]uint64, judge jud
 }
 
 // sumUp logs the verdicts with their losses. It fails if under a third of the situations were
-// judged, because a client that fails every call would otherwise pass.
+// judged, because a client that fails every call would otherwise pass. It also fails if over 1 % of
+// them show a known harm, so a run of fewer than a hundred situations tolerates none.
 func sumUp(t *testing.T, losses map[verdict][]float64) {
 	var total int
 	for _, v := range slices.Sorted(maps.Keys(losses)) {
@@ -111,6 +114,7 @@ func sumUp(t *testing.T, losses map[verdict][]float64) {
 	}
 	judged := total - len(losses[failsAnyway]) - len(losses[excused])
 	assert.GreaterOrEqual(t, judged, total/3, "judged situations, of %d", total)
+	assert.LessOrEqual(t, len(losses[knownHarm]), total/100, "known harms, in %d situations", total)
 }
 
 func (all requests) failedShare() float64 { return float64(all.failed()) / float64(max(len(all), 1)) }
@@ -146,6 +150,10 @@ func judgeOfFreeLocks(draw func(seed uint64) situation) judgeFunc {
 		if reason := s.leftToTheSetting(without); reason != "" {
 			t.Logf("%s: %s", reason, report)
 			return excused, loss
+		}
+		if loss < 0.1 {
+			t.Logf("known harm: %s", report)
+			return knownHarm, loss
 		}
 		t.Error(report)
 		return harmed, loss

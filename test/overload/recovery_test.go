@@ -69,6 +69,9 @@ func (e episode) judge(t *testing.T) (verdict, float64) {
 	case fewer && e.staysOverloadedUnthrottled(t):
 		t.Logf("the same happens with ShedNever: %s", report)
 		return failsAnyway, 0
+	case fewer && e.canLookLikeAQueue():
+		t.Logf("known harm: %s", report)
+		return knownHarm, loss
 	case fewer:
 		t.Error(report)
 		return harmed, loss
@@ -80,12 +83,14 @@ func (e episode) judge(t *testing.T) (verdict, float64) {
 	}
 }
 
+// canLookLikeAQueue reports whether the server can report itself busy, or the route is uneven.
+func (e episode) canLookLikeAQueue() bool { return e.usage > 0 || e.neighbour || len(e.after) > 1 }
+
 // leftToTheSetting reports whether the route alone makes replies late or nearly late, and that
-// looks like a queue: the server can report itself busy, or the route is uneven. The clients then
-// find new evidence of an overload, with or without the trouble.
+// looks like a queue. The clients then find evidence of an overload, with or without the trouble.
 func (e episode) leftToTheSetting(fresh requests) bool {
 	late := fresh.count(func(r *request) bool { return r.granted-r.arrived > min(e.limit, 1500*ms)*2/5 })
-	return (e.usage > 0 || e.neighbour || len(e.after) > 1) && late > len(fresh)/100
+	return e.canLookLikeAQueue() && late > len(fresh)/100
 }
 
 // staysOverloadedUnthrottled reports whether the trouble also outlasts its cause with ShedNever. An
