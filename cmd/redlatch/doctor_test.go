@@ -194,7 +194,7 @@ func TestDoctorWarnsOfDeadSentinelsUntilTheyAreForgotten(t *testing.T) {
 		}, alive)
 		return stdout
 	}
-	const warning, advice = "warning  Sentinels", "SENTINEL RESET"
+	const warning, advice = "warning  Live sentinels", "SENTINEL RESET"
 	last := sentinels[0]
 	require.NotContains(t, once("3 of the 3", last.URL()), advice)
 	sentinels[2].Kill(t)
