@@ -112,6 +112,27 @@ func TestOneAddress_StaleCopyOfAnUnknownReplicaIsNoSuccessor(t *testing.T) {
 	}
 }
 
+// The stale copy still says that it is a master, and has received data when it is next asked.
+func TestOneAddress_StaleCopyThatJoinsBetweenTwoQueriesIsNoSuccessor(t *testing.T) {
+	t.Parallel()
+	behindOneAddress(t, allModes, 1, func(f *fronted) {
+		joined := make(chan struct{})
+		requests := f.answerStats(redistest.HoldRequest(joined))
+		f.open()
+		held, stale := f.Take(rlock.New(f.Client, "held")), f.servers.Replicas()[0]
+		stale.RestartAsMaster(f)
+		f.front.LeadTo(stale.Addr())
+		fixture.Until(f, func() bool { return requests.Load() > 0 }, "the query for the origin")
+		f.servers.Promote(f, f.servers.Master())
+		f.Release(f.Take(f.Lock())) // gives the replica something to receive
+		f.front.LeadTo(f.Server.Addr())
+		close(joined)
+		time.Sleep(100 * time.Millisecond)
+		f.locksWithin(time.Second)
+		f.Release(held)
+	})
+}
+
 func TestOneAddress_ResetStatisticsOnlyDelayTheMove(t *testing.T) {
 	t.Parallel()
 	behindOneAddress(t, allModes, 1, func(f *fronted) {

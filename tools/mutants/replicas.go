@@ -380,6 +380,10 @@ var replicaRules = []rule{
 		"n.originOf(c, reached)\n\tif err != nil", "n.originOf(c, reached)\n\tif !OUT && err != nil",
 	},
 	{
+		"replicas: a server that has just joined is no successor", "internal/topology/identity.go",
+		"if layout.ReadReplication(role).Demoted", "if !OUT && layout.ReadReplication(role).Demoted",
+	},
+	{
 		"replicas: reset statistics only delay a move", "internal/layout/identity.go",
 		"case e.Alone >= failbackAfter,", "case e.Alone >= failbackAfter && (!OUT || !e.staleCopy()),",
 	},
@@ -506,6 +510,7 @@ var replicaGuards = map[string]struct{ folder, test string }{
 
 	"replicas: one that has restarted is no successor":            {"test/failover", "TestOneAddress_ReplicaThatRestartsAsAMasterIsNoSuccessor"},
 	"replicas: the age decides for a hidden origin":               {"test/failover", "TestOneAddress_MasterThatNeedsItsRestartedReplicaIsKept"},
+	"replicas: a server that has just joined is no successor":     {"test/failover", "TestOneAddress_StaleCopyThatJoinsBetweenTwoQueriesIsNoSuccessor"},
 	"replicas: a failed request is no hidden origin":              {"test/failover", "TestOneAddress_StaleCopyOfAnUnknownReplicaIsNoSuccessor"},
 	"replicas: reset statistics only delay a move":                {"test/failover", "TestOneAddress_ResetStatisticsOnlyDelayTheMove"},
 	"replicas: a master that never had any awaits none":           {"test/failover", "TestOneAddress_MasterWithoutReplicasIsLeftWhenItRefusesWrites"},
