@@ -216,10 +216,10 @@ var lockAndPermit = map[string]func(c *redlatch.Client) redlatch.TicketLocker{
 }
 
 // The renewal reaches only the old master, and the short lease ends at the new one before anybody
-// names that.
+// names that. A much shorter lease would be renewed at once, and so race with the promotion.
 func TestShortLeaseIsNotLengthenedByTheOldMasterAlone(t *testing.T) {
 	t.Parallel()
-	const short = 600 * time.Millisecond
+	const short = 6 * time.Second
 	for name, kind := range lockAndPermit {
 		virtually(t, name, func(t *testing.T) {
 			w := newWatched(t, 1)
