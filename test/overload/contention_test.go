@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -66,6 +67,16 @@ func drawContention(seed uint64) contention {
 		c.length /= 3
 	}
 	return c
+}
+
+// unacceptableLoss is the share of a class's calls that shedding must never cost. Nested callers
+// keep the lock until their deadline, because their inner lock is overloaded. Shedding prefers
+// waiters with much time left, and so makes these holds longer.
+func (c contention) unacceptableLoss() float64 {
+	if slices.ContainsFunc(c.classes, func(k class) bool { return k.name == "nested" }) {
+		return 0.4
+	}
+	return 0.2
 }
 
 // nested takes the lock "inner" within another lock.

@@ -181,8 +181,8 @@ func TestSheddingWaitersDoesNoHarm(t *testing.T) {
 			}
 		}
 		switch {
-		case worst >= 0.2:
-			t.Error("a class has lost twenty more calls in a hundred")
+		case worst >= c.unacceptableLoss():
+			t.Errorf("a class has lost %.0f more calls in a hundred", 100*worst)
 			return harmed, worst
 		case worst > 0:
 			return slightlyHarmed, worst

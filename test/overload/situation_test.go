@@ -114,7 +114,11 @@ func (s situation) has(names ...string) bool {
 func (s situation) leftToTheSetting(unprotected requests) string {
 	const maxBudget = 1500 * ms
 	budget := min(cmp.Or(s.limit, maxBudget), maxBudget)
-	tolerated := min(cmp.Or(s.limit, time.Hour)*2/3, maxBudget)
+	slowestGrant := sec
+	if s.topology == "primary" || s.topology == "replicated" { // a grant takes two round trips
+		slowestGrant = maxBudget
+	}
+	tolerated := min(cmp.Or(s.limit, time.Hour)*2/3, slowestGrant)
 	if n := float64(s.hurry.every); n > 0 { // the manual's means: arithmetic, and harmonic if busy
 		short := float64(max(s.hurry.limit, 100*ms))
 		tolerated = time.Duration((float64(tolerated)*(n-1) + short*2/3) / n)
@@ -128,7 +132,7 @@ func (s situation) leftToTheSetting(unprotected requests) string {
 	case busy && grantsTakeOver(budget/2):
 		return "a busy server's grants take over half of the budget"
 	case !busy && (s.has(lastingDelays...) || s.has(risingLatency)) && grantsTakeOver(tolerated):
-		return "grants take over two thirds of the deadline, or over 1.5 s"
+		return "grants take over two thirds of the deadline, or over a second (1.5 s with a replica)"
 	default:
 		return ""
 	}
