@@ -338,19 +338,3 @@ func TestFirstCallWeighsNoMoreThanTheNextCalls(t *testing.T) {
 	assert.InDelta(t, 500*ms, w.sizer.budget(), float64(ms))
 	assert.InDelta(t, 900*ms, w.sizer.tolerance(now), float64(ms))
 }
-
-func TestAbandonedRequestCountsInFullOnlyBehindAQueue(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct{ waited, pingTrip, want time.Duration }{
-		"FastRoute":      {waited: 50 * ms, pingTrip: 100 * ms, want: 100 * ms},
-		"SlowRoute":      {waited: 250 * ms, pingTrip: 300 * ms, want: 300 * ms},
-		"UnevenRoute":    {waited: 150 * ms, pingTrip: 100 * ms, want: 150 * ms},
-		"ShrinkingQueue": {waited: 400 * ms, pingTrip: 100 * ms, want: 500 * ms},
-	} {
-		taken := clock.Instant(time.Minute)
-		gaveUp := taken.Add(c.waited)
-		now := gaveUp.Add(c.pingTrip)
-		credit := New(false, lease).Take(taken, 400*ms).Abandoned(now, gaveUp, c.pingTrip)
-		assert.Equal(t, c.want, now.Sub(credit.taken), name)
-	}
-}

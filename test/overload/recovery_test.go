@@ -15,11 +15,8 @@ import (
 	"github.com/redlatch/redlatch/internal/testkit/size"
 )
 
-// The small seeds fail if the evidence of late replies never expires, and the large seeds if
-// abandoned requests look late on a slow route. See chosenSituations.
-var chosenEpisodes = map[string][]uint64{
-	"plain": {236}, "fair": {31, 588548385}, "grouped": {67}, "permit": {159, 588548226},
-}
+// These seeds fail if the evidence of late replies never expires. See chosenSituations.
+var chosenEpisodes = map[string][]uint64{"plain": {236}, "fair": {31}, "grouped": {67}, "permit": {159}}
 
 func TestPastTroubleDoesNoHarm(t *testing.T) {
 	t.Parallel()

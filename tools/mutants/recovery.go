@@ -18,7 +18,7 @@ var recoveryRules = []rule{
 	},
 	{
 		"recovery: an abandoned request does not look late", "internal/window/window.go",
-		"waited <= max(pingTrip,", "!OUT && waited <= max(pingTrip,",
+		"least <= min(c.callTime, maxBudget)/2", "!OUT && least <= min(c.callTime, maxBudget)/2",
 	},
 	{
 		"recovery: only calls with a credit size the window", "internal/window/window.go",
