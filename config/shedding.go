@@ -17,8 +17,8 @@ const (
 	// but complete little work if their deadlines are short.
 	//
 	// Throttling usually ends within 5 s of the trouble, even if the route has become slower. It can
-	// last if the route is uneven or the server is busy, especially if round trips take over 40% of
-	// a call's time. To find out whether an overload has ended, a client that can send only one or
+	// last if round trips take over half of a call's time, or less if the route is uneven or the
+	// server is busy. To find out whether an overload has ended, a client that can send only one or
 	// two calls at a time lets replies slow down again now and then.
 	//
 	// Throttled calls wait in the client, so that Redis keeps working near its capacity. TryLock is

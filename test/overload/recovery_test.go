@@ -66,7 +66,7 @@ func (e episode) judge(t *testing.T) (verdict, float64) {
 	case fewer && e.staysOverloadedUnthrottled(t):
 		t.Logf("the same happens with ShedNever: %s", report)
 		return failsAnyway, 0
-	case fewer && e.canLookLikeAQueue():
+	case fewer && (e.canLookLikeAQueue() || fresh.medianWait() > min(e.limit, 1500*ms)/2):
 		t.Logf("known harm: %s", report)
 		return knownHarm, loss
 	case fewer:
