@@ -145,8 +145,9 @@ func TestPanicOrGoexitIsAnErrorOfAllCallersAndFreesTheKey(t *testing.T) {
 func TestTimeoutOfTheBuildBeginsAfterTheWait(t *testing.T) {
 	withServer(t, func(t *testing.T, server *redlatchtest.Server) {
 		redlatchtest.Hold(t, rlock.New(server.Java(), prefix+key), redlatch.WithLease(timeout/2))
-		began := time.Now()
-		err := newEntry(time.Hour).read(t.Context(), newGroup(server.Client()))
+		began, g := time.Now(), newGroup(server.Client())
+		server.Delay(5 * ms) // so that the hold begins before the build does
+		err := newEntry(time.Hour).read(t.Context(), g)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 		require.NotErrorIs(t, err, redlatch.ErrNotStarted)
 		require.WithinDuration(t, began.Add(timeout/2+timeout), time.Now(), 100*ms)
