@@ -10,7 +10,7 @@
 // afterwards. Run returns your function's error, or redlatch.ErrLost if the lock was lost in the
 // meantime. If the lock is still busy after the wait limit, your function is not called and the
 // error matches redlatch.ErrNotAcquired. Without a limit, Run waits for a busy lock until ctx is
-// done. An outage ends any wait early, with redlatch.ErrUnavailable.
+// done. An outage that outlasts the client's retries ends the wait with redlatch.ErrUnavailable.
 //
 // The name is a key in Redis, so give it a prefix such as "lock:" that your data does not use.
 //
