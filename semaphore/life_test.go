@@ -134,6 +134,7 @@ func TestIdleSemaphoreLeavesNothingBehind(t *testing.T) {
 		endsIn := func(d time.Duration) {
 			r.Helper()
 			time.Sleep(d - time.Second)
+			require.NotEmpty(r, r.Server.Snapshot(r).Keys()) // TotalPermits reports Total even without keys
 			require.Equal(r, 2, must(own.TotalPermits(ctx))(r))
 			time.Sleep(2 * time.Second)
 			require.Empty(r, r.Server.Snapshot(r).Keys())

@@ -61,6 +61,8 @@ func TestLog_SaysThatGrantsLackAReplicaThatHasLeftLongAgo(t *testing.T) {
 		f.Release(held)
 		time.Sleep(1500 * time.Millisecond)
 		require.Zero(f, logs.Count(withoutReplica), "nothing was granted")
+		f.Release(f.Take(f.Lock()))
+		require.Equal(f, 1, logs.Count(withoutReplica), "the first grant is reported, although it sends no WAIT")
 		lockFor(f.Fixture, 5*time.Second)
 		require.Equal(f, 1, logs.Count(withoutReplica))
 
