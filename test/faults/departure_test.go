@@ -80,33 +80,28 @@ func TestFairWaiterThatGivesUpTakesNothingAtAReplacedMaster(t *testing.T) {
 // The restarted server has the queue from its snapshot, but may have lost a later holder.
 func TestFairWaiterThatGivesUpWaitsForRestartDelay(t *testing.T) {
 	t.Parallel()
-	// In one run of a hundred, the waiter's request never reaches the new server, and proves nothing.
-	for range 3 {
-		fixture.Virtual(t, giveUpAfterRestart)
-	}
-}
-
-func giveUpAfterRestart(t *testing.T) {
-	r := fixture.New(t, fixture.NoFallbackPoll, func(c *config.Config) { c.RestartDelay = 10 * time.Second })
-	time.Sleep(12 * time.Second)
-	fixture.LoadScripts(t, &r.Server.Endpoint)
-	r.Take(fairlock.New(r.Other, fixture.LockName))
-	// A restart wakes each waiter. So it comes when the second waiter has given up, and waits for
-	// the pause after the first waiter's request.
-	lock := fairlock.New(r.Client, fixture.LockName)
-	first := r.Start(lock, redlatch.WithWait(lastWait))
-	time.Sleep(2 * time.Millisecond)
-	waiter := r.Start(lock, redlatch.WithWait(lastWait))
-	require.ErrorIs(t, first.Fails(), redlatch.ErrNotAcquired)
-	time.Sleep(3 * time.Millisecond)
-	queue := config.Prefixed(config.QueuePrefix, fixture.LockName)
-	head := r.Server.Do(t, "LINDEX", queue, "0").Text()
-	require.NotEmpty(t, head)
-	r.Relay.Delay(0, 3*time.Millisecond) // the queue is back before the client notices the restart
-	r.Server.Restart(t)
-	r.Server.Do(t, "RPUSH", queue, head)
-	r.Server.Do(t, "ZADD", config.Prefixed(config.TimeoutPrefix, fixture.LockName), "9000000000000", head)
-	require.Error(t, waiter.Fails())
-	time.Sleep(time.Second)
-	r.RequireNothingLeft()
+	fixture.Virtual(t, func(t *testing.T) {
+		r := fixture.New(t, fixture.NoFallbackPoll, func(c *config.Config) { c.RestartDelay = 10 * time.Second })
+		time.Sleep(12 * time.Second)
+		fixture.LoadScripts(t, &r.Server.Endpoint)
+		r.Take(fairlock.New(r.Other, fixture.LockName))
+		// A restart wakes each waiter. So it comes when the second waiter has given up, and waits for
+		// the pause after the first waiter's request.
+		lock := fairlock.New(r.Client, fixture.LockName)
+		first := r.Start(lock, redlatch.WithWait(lastWait))
+		time.Sleep(2 * time.Millisecond)
+		waiter := r.Start(lock, redlatch.WithWait(lastWait))
+		require.ErrorIs(t, first.Fails(), redlatch.ErrNotAcquired)
+		time.Sleep(3 * time.Millisecond)
+		queue := config.Prefixed(config.QueuePrefix, fixture.LockName)
+		head := r.Server.Do(t, "LINDEX", queue, "0").Text()
+		require.NotEmpty(t, head)
+		r.Relay.Delay(0, 3*time.Millisecond) // the queue is back before the client notices the restart
+		r.Server.Restart(t)
+		r.Server.Do(t, "RPUSH", queue, head)
+		r.Server.Do(t, "ZADD", config.Prefixed(config.TimeoutPrefix, fixture.LockName), "9000000000000", head)
+		require.Error(t, waiter.Fails())
+		time.Sleep(time.Second)
+		r.RequireNothingLeft()
+	})
 }

@@ -103,7 +103,7 @@ func buildGuards(ctx context.Context, root, folder string, mutants overlay, only
 		}
 		guard, known := built[g.folder]
 		if !known {
-			guard = finder{name: "test", found: regexp.MustCompile(`--- FAIL: (\w+)`), patience: guardPatience}
+			guard = finder{name: "test", found: regexp.MustCompile(`--- FAIL: (\w+)`), patience: guardPatience, retries: guardRetries}
 			if err := guard.build(ctx, root, g.folder, mutants, folder); err != nil {
 				return nil, err
 			}
@@ -175,12 +175,18 @@ func printTable(ctx context.Context, finders [][]*finder, only string) (missed e
 // find says which finder notices first that a rule is out, and when.
 func find(ctx context.Context, finders []*finder, rule int) (found string) {
 	for _, f := range finders {
-		if found = f.find(ctx, rule); found != "" {
-			return found
+		for range 1 + f.retries {
+			if found = f.find(ctx, rule); found != "" {
+				return found
+			}
 		}
 	}
 	return ""
 }
+
+// guardRetries is how often a guard runs again after it has passed without its rule. The virtual
+// clock does not fix the order of goroutines, and in some orders a missing rule does no harm.
+const guardRetries = 9
 
 // How long a finder may take. Without its rule, it can wait for ever.
 const (
@@ -195,6 +201,7 @@ type finder struct {
 	found    *regexp.Regexp // finds the number of the run, or the name of the test, in the output
 	settings []string
 	patience time.Duration
+	retries  int
 	program  string
 	folder   string // where it runs
 }

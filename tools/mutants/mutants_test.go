@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -93,5 +94,22 @@ func TestBaselineFailsIfAnyFinderDoes(t *testing.T) {
 	err := baseline(t.Context(), []*finder{of("false"), of("true"), of("false")})
 	if err == nil || strings.Count(err.Error(), "a fault is found") != 1 {
 		t.Errorf("got %v, want one fault", err)
+	}
+}
+
+func TestFinderThatPassesRunsAgainUntilItsRetriesEnd(t *testing.T) {
+	for retries, want := range []string{"", "", "test Third"} {
+		folder := t.TempDir()
+		const failsInThirdRun = "#!/bin/sh\necho >>runs\n[ $(wc -l <runs) -lt 3 ] || { echo FAIL Third; exit 1; }\n"
+		f := &finder{
+			name: "test", program: filepath.Join(folder, "guard"), folder: folder,
+			found: regexp.MustCompile(`FAIL (\w+)`), patience: guardPatience, retries: retries,
+		}
+		if err := os.WriteFile(f.program, []byte(failsInThirdRun), 0o700); err != nil { //nolint:gosec // a program
+			t.Fatal(err)
+		}
+		if got := find(t.Context(), []*finder{f}, 1); got != want {
+			t.Errorf("with %d retries: got %q, want %q", retries, got, want)
+		}
 	}
 }
