@@ -105,7 +105,7 @@ func TestFinderThatPassesRunsAgainUntilItsRetriesEnd(t *testing.T) {
 			name: "test", program: filepath.Join(folder, "guard"), folder: folder,
 			found: regexp.MustCompile(`FAIL (\w+)`), patience: guardPatience, retries: retries,
 		}
-		if err := os.WriteFile(f.program, []byte(failsInThirdRun), 0o700); err != nil { //nolint:gosec // a program
+		if err := os.WriteFile(f.program, []byte(failsInThirdRun), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if got := find(t.Context(), []*finder{f}, 1); got != want {
